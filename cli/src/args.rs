@@ -117,6 +117,7 @@ impl Global {
             file: OnceCell::new(),
             lookup: OnceCell::new(),
             source: OnceCell::new(),
+            temporary: OnceCell::new(),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lamport_seq::__private::settings::{Config, Settings, URL_HINT, Watermarks};
+use tempfile::TempDir;
 
 use crate::config::Tables;
 use crate::connection::{Connection, IfMissing};
@@ -16,7 +17,7 @@ use crate::lookup::Lookup;
 use crate::printer::Printer;
 use crate::runner::Runner;
 use crate::watermarks::WatermarkFlags;
-use crate::{default_store, logging};
+use crate::{default_store, logging, variables};
 
 /// The default timeout for one operation.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,23 +37,29 @@ pub(crate) struct Context {
     pub(crate) lookup: OnceCell<Lookup>,
     /// The `--source` options of a migration step, which suggested steps repeat.
     pub(crate) source: OnceCell<Vec<String>>,
+    /// The directory of the empty store that takes the place of a missing default store.
+    pub(crate) temporary: OnceCell<TempDir>,
 }
 
 impl Context {
-    /// Connects to the store. Creates the default store if needed, but no other.
+    /// Connects to the store, which must exist.
     pub(crate) fn connect(&self) -> anyhow::Result<Connection> {
         self.connect_or(IfMissing::Fail)
     }
 
-    /// Like [`connect`](Self::connect), but can also create a configured SQLite file.
+    /// Like [`connect`](Self::connect), but can also create a SQLite file.
     pub(crate) fn connect_or(&self, if_missing: IfMissing) -> anyhow::Result<Connection> {
-        let connection = self.connect_with(self.settings()?, if_missing)?;
+        let connection = self.connect_with(self.settings_or(if_missing)?, if_missing)?;
         self.lookup.get_or_init(|| connection.lookup());
         Ok(connection)
     }
 
-    /// Connects without creating anything, not even the default store. Otherwise a health check run
-    /// from cron without `LSEQ_STORE` would pass against a new, empty file.
+    /// Connects for a listing or a dry run, to which a missing default store appears empty.
+    pub(crate) fn connect_to_read(&self) -> anyhow::Result<Connection> {
+        self.connect_with(self.settings_to_read()?, IfMissing::Fail)
+    }
+
+    /// Like [`connect`](Self::connect), but an error's hint is not improved by reading the store.
     pub(crate) fn connect_existing(&self) -> anyhow::Result<Connection> {
         self.connect_with(self.existing_settings()?, IfMissing::Fail)
     }
@@ -83,12 +90,21 @@ impl Context {
         Runner::new(timeout, threads)
     }
 
-    /// Resolves the connection settings, and prints a note if they select the default store.
+    /// Resolves the connection settings of a command that may create the default store.
     pub(crate) fn settings(&self) -> Result<Settings, Failure> {
         self.with_watermarks(self.store_settings(IfMissing::Create)?)
     }
 
-    /// Resolves connection settings that never create the default store.
+    /// Resolves the connection settings. `if_missing` applies to the default store.
+    pub(crate) fn settings_or(&self, if_missing: IfMissing) -> Result<Settings, Failure> {
+        match if_missing {
+            IfMissing::Create => self.settings(),
+            IfMissing::Fail => self.existing_settings(),
+        }
+    }
+
+    /// Resolves connection settings that never create the default store. Otherwise a health check
+    /// run from cron without `LSEQ_STORE` would pass against a new, empty file.
     pub(crate) fn existing_settings(&self) -> Result<Settings, Failure> {
         if let Some(settings) = self.configured_settings()? {
             return self.with_watermarks(settings);
@@ -97,6 +113,44 @@ impl Context {
         let settings = self.with_watermarks(self.default_settings(IfMissing::Fail)?)?;
         default_store::require_file(&settings)?;
         Ok(settings)
+    }
+
+    /// Resolves the settings for [`connect_to_read`](Self::connect_to_read).
+    pub(crate) fn settings_to_read(&self) -> Result<Settings, Failure> {
+        // With watermarks, a missing file may be a loss, which an empty store would hide.
+        let config = self.config()?;
+        let has_watermarks = |key| config.get(key).is_ok_and(|value| value.is_some());
+        if !["watermark_dir", "watermark_store"].into_iter().any(has_watermarks)
+            && let Some(settings) = self.temporary_settings()?
+        {
+            default_store::announce(&default_store::settings(config)?, self.printer);
+            return Ok(settings);
+        }
+        self.existing_settings()
+    }
+
+    /// Returns the settings of an empty, temporary store, if no store is configured and the default
+    /// one does not exist. It must never issue IDs.
+    pub(crate) fn temporary_settings(&self) -> Result<Option<Settings>, Failure> {
+        let Some(default) = self.selected_default()?.filter(default_store::is_missing) else {
+            return Ok(None);
+        };
+        // Without a temporary directory, the caller continues with the default store itself.
+        let Ok(directory) = tempfile::tempdir() else { return Ok(None) };
+
+        let file = self.temporary.get_or_init(|| directory).path().join("empty.db");
+        Ok(Some(Settings { url: format!("sqlite:{}", file.display()), creates: true, ..default }))
+    }
+
+    /// Fails if the default store would be used although `lseq.toml` names another.
+    pub(crate) fn reject_forgotten_config(&self) -> Result<(), Failure> {
+        self.selected_default()?.as_ref().map_or(Ok(()), default_store::reject_forgotten_config)
+    }
+
+    /// Returns the settings of the default store, unless a store is configured.
+    fn selected_default(&self) -> Result<Option<Settings>, Failure> {
+        let config = self.config()?;
+        config.get("store")?.is_none().then(|| default_store::settings(config)).transpose()
     }
 
     /// Resolves the connection settings without printing a note, for worker processes.
@@ -131,15 +185,11 @@ impl Context {
     fn default_settings(&self, if_missing: IfMissing) -> Result<Settings, Failure> {
         let creates = if_missing == IfMissing::Create;
         let settings = Settings { creates, ..default_store::settings(self.config()?)? };
-        // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
-        self.printer.important_note(&format!(
-            "no store is configured, so using the file {}; \
-             for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
-            settings.file().unwrap_or_default()
-        ));
         if creates {
+            default_store::reject_forgotten_config(&settings)?;
             default_store::create_directory(&settings)?;
         }
+        default_store::announce(&settings, self.printer);
         Ok(settings)
     }
 
@@ -173,6 +223,16 @@ impl Context {
 
         let tables = Tables::parse(config.file.as_ref().map_or("", |(_, text)| text));
         let tables = tables.map_err(|(at, problem)| config.problem_at(at, &problem))?;
+
+        if let Some(file) = &self.config {
+            for (variable, key) in variables::overriding(&config) {
+                self.printer.warning(&format!(
+                    "{variable} overrides `{key}` in {}; to use the file's value, run \
+                     `unset {variable}`",
+                    file.display()
+                ));
+            }
+        }
         Ok(self.file.get_or_init(|| (config, tables)))
     }
 

@@ -1,14 +1,19 @@
 //! The store that is used if none is configured: a SQLite file in the user's data directory.
 
 use std::env;
-use std::fs::DirBuilder;
+use std::fs::{self, DirBuilder};
 use std::path::Path;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::settings::{Config, Settings, URL_HINT, user_directory};
 
 use crate::failure::Failure;
+use crate::printer::Printer;
 
+/// The name that the manual gives to the configuration file. The file is never used implicitly,
+/// because the store would then depend on the working directory.
+const USUAL_CONFIG: &str = "lseq.toml";
+const CONFIG_HINT: &str = "repeat the command with `--config lseq.toml`, or set LSEQ_CONFIG";
 const LOCATION_HINT: &str = "choose another location with --store sqlite:FILE";
 
 /// Returns the settings of the default store, which do not create it.
@@ -48,16 +53,70 @@ fn reject_partial_config(config: &Config) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Says that the default store is in use. Prints even with `--quiet`, because using the wrong store
+/// by accident issues duplicates.
+pub(crate) fn announce(settings: &Settings, printer: Printer) {
+    let using = format!(
+        "no store is configured, so using the file {}",
+        settings.file().unwrap_or_default()
+    );
+    match forgotten_config(settings) {
+        Some(reason) => printer.important_warning(&format!("{using}, but {reason}; {CONFIG_HINT}")),
+        None => printer.important_note(&format!(
+            "{using}; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE"
+        )),
+    }
+}
+
+/// Fails if the user has probably forgotten `--config`. A sequence in the default store would
+/// repeat the IDs of the intended one.
+pub(crate) fn reject_forgotten_config(settings: &Settings) -> Result<(), Failure> {
+    let Some(reason) = forgotten_config(settings) else { return Ok(()) };
+    let message = format!("no store is configured, but {reason}; nothing was changed");
+    Err(Failure::usage(message).hint(CONFIG_HINT))
+}
+
+/// Returns why the working directory suggests another store than the `default` one, if it does.
+fn forgotten_config(default: &Settings) -> Option<String> {
+    let path = Path::new(USUAL_CONFIG);
+    if !path.is_file() {
+        return None;
+    }
+
+    let mut config = Config::default();
+    let finding = match config.load(Some(path)).and_then(|()| config.get("store")) {
+        Ok(None) => return None,
+        Ok(Some(url)) if is_same_file(&url, &default.url) => return None,
+        Ok(Some(_)) => "names a store",
+        Err(_) => "is unreadable or invalid, and may name a store",
+    };
+    Some(format!("{USUAL_CONFIG} in the current directory {finding}"))
+}
+
+fn is_same_file(url: &str, other: &str) -> bool {
+    let resolve = |url: &str| fs::canonicalize(url.strip_prefix("sqlite:")?).ok();
+    url == other || resolve(url).is_some_and(|file| Some(file) == resolve(other))
+}
+
+/// Returns whether the file is known not to exist. Any other problem with its path is left to the
+/// connection, which can explain it.
+pub(crate) fn is_missing(settings: &Settings) -> bool {
+    matches!(Path::new(settings.file().unwrap_or_default()).try_exists(), Ok(false))
+}
+
 /// Fails if the default store does not exist. The likely cause is a store that was not named, but
 /// SQLite's own error would advise creating the missing directory.
 pub(crate) fn require_file(settings: &Settings) -> Result<(), Failure> {
-    let file = settings.file().unwrap_or_default();
-    // Any other problem with the path is left to the connection, which can explain it.
-    if !matches!(Path::new(file).try_exists(), Ok(false)) {
+    if !is_missing(settings) {
         return Ok(());
     }
 
+    let file = settings.file().unwrap_or_default();
     let message = format!("the default store {file} does not exist; nothing was changed");
+    if forgotten_config(settings).is_some() {
+        return Err(Failure::refused(message).hint(CONFIG_HINT));
+    }
+
     let hint = format!(
         "name your store with --store, LSEQ_STORE or LSEQ_CONFIG. To start with this file instead, \
          run {}. If the file was lost, follow docs/guides/recovery.md",

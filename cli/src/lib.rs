@@ -45,6 +45,8 @@ mod secret;
 #[cfg(unix)]
 mod signals;
 mod skip_obstacles;
+mod status_line;
+mod store_options;
 mod target;
 mod usage;
 mod variables;
@@ -91,6 +93,7 @@ pub fn main() -> ExitCode {
         Ok(cli) => run(cli),
         Err(error) => usage::report(&error),
     };
+    status_line::stop();
     exit.code().into()
 }
 
@@ -110,6 +113,7 @@ fn parse() -> Result<Cli, clap::Error> {
 
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
+    status_line::start(context.printer);
     for (given, known) in variables::misspelled() {
         context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
     }

@@ -14,7 +14,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 
 use crate::countdown::Countdown;
 use crate::failure::Failure;
-use crate::printer::Printer;
+use crate::printer::{Printer, to_stderr};
+use crate::store_options;
 
 /// Starts logging, filtered by `RUST_LOG` or else by `directives`. Only the first call takes
 /// effect. A `countdown` replaces the log lines about waits for the disks.
@@ -35,11 +36,8 @@ pub(crate) fn start(
         })?,
     };
 
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(io::stderr)
-        // A failed write would be reported with `eprintln!`, which panics when it fails too.
-        .log_internal_errors(false);
+    let subscriber =
+        tracing_subscriber::fmt().with_env_filter(filter).with_writer(move || LogWriter(printer));
 
     // Fails only if an earlier call already installed a subscriber.
     drop(if printer.is_json() {
@@ -49,6 +47,26 @@ pub(crate) fn start(
         set_global_default(subscriber.fmt_fields(QuotedFields).finish().with(countdown))
     });
     Ok(())
+}
+
+/// Prints log lines, and adds the store's options to the commands that they suggest. The subscriber
+/// passes each line in one call.
+struct LogWriter(Printer);
+
+impl io::Write for LogWriter {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let mut options = store_options::get().to_owned();
+        if self.0.is_json() {
+            let quoted = serde_json::to_string(&options)?;
+            quoted[1..quoted.len() - 1].clone_into(&mut options);
+        }
+        to_stderr(&store_options::insert(&options, &String::from_utf8_lossy(line)));
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The default field format, but with quotes around any value that could be read as several fields.

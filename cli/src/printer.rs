@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal, Write};
 use lamport_seq::__private::text::visible;
 use serde_json::{Value, json};
 
-use crate::secret;
+use crate::{secret, status_line, store_options};
 
 /// Output settings for this invocation.
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +73,7 @@ impl Printer {
 
     /// Writes complete lines to standard output without escaping them.
     pub(crate) fn lines(lines: &str) -> Result<(), OutputError> {
-        let mut out = io::stdout().lock();
+        let mut out = status_line::Stdout;
         out.write_all(lines.as_bytes())?;
         Ok(out.flush()?)
     }
@@ -108,17 +108,24 @@ impl Printer {
         Self { quiet: false, ..self }.warning(text);
     }
 
-    fn diagnostic(self, color: &str, kind: &str, text: &str) {
-        if self.quiet {
-            return;
-        }
+    /// Returns the line that [`note`](Self::note) prints.
+    pub(crate) fn format_note(self, text: &str) -> String {
+        self.format(CYAN, "note", text)
+    }
 
-        let text = &secret::redact(text);
+    fn diagnostic(self, color: &str, kind: &str, text: &str) {
+        if !self.quiet {
+            to_stderr(&self.format(color, kind, text));
+        }
+    }
+
+    fn format(self, color: &str, kind: &str, text: &str) -> String {
+        let text = &secret::redact(&store_options::add_to(text));
         if self.json {
-            to_stderr(&format!("{}\n", json!({ kind: text })));
+            format!("{}\n", json!({ kind: text }))
         } else {
             let label = paint(color, &format!("{kind}:"), self.color);
-            to_stderr(&format!("{label} {}\n", visible(text)));
+            format!("{label} {}\n", visible(text))
         }
     }
 
@@ -153,7 +160,8 @@ fn paint(color: &str, text: &str, colored: bool) -> String {
 
 /// Uses a single write so that output from concurrent processes does not interleave. Ignores
 /// errors, since there is nowhere left to report them.
-fn to_stderr(text: &str) {
+pub(crate) fn to_stderr(text: &str) {
+    let _pause = status_line::pause();
     drop(io::stderr().lock().write_all(text.as_bytes()));
 }
 

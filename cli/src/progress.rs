@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::printer::Printer;
+use crate::status_line;
 
 /// Commands that finish within this time never show a bar.
 const DISPLAY_DELAY: Duration = Duration::from_millis(500);
@@ -48,6 +49,8 @@ impl Progress {
             let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
             ProgressBar::new(total).with_style(style)
         });
+        // If the updates stop, the status line takes the place of the bar.
+        let _pause = (!bar.is_hidden()).then(status_line::pause);
         bar.set_message(message.into());
         bar.set_length(total);
         bar.set_position(done);

@@ -9,9 +9,8 @@ use lamport_seq_migrate::ErrorKind;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::lookup;
 use crate::printer::OutputError;
-use crate::watermarks::WatermarkFlags;
+use crate::{lookup, store_options};
 
 /// Prints `error` with its causes and hint, and returns the exit code after applying `map_exit`.
 pub(crate) fn report(
@@ -69,26 +68,7 @@ pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
         }
     }
 
-    hint.replace("`lseq ", &format!("`lseq {}", store_options(context)))
-}
-
-/// Returns the flags that select the store and its watermarks, each followed by a space.
-fn store_options(context: &Context) -> String {
-    let mut options = Vec::new();
-    if let Some(url) = &context.store {
-        options.push(format!("--store {} ", shell_word(url)));
-    }
-    if let Some(file) = &context.config {
-        options.push(format!("--config {} ", shell_word(&file.to_string_lossy())));
-    }
-
-    for flag in context.watermarks.iter().flat_map(WatermarkFlags::arguments) {
-        // Only `lseq init` accepts `off`, and it would override the variable that a hint asks for.
-        if !flag.eq_ignore_ascii_case("--watermark-store=off") {
-            options.push(format!("{} ", shell_word(&flag)));
-        }
-    }
-    options.concat()
+    store_options::add_to(&hint)
 }
 
 /// Returns the exit code for an error. A `Failure` carries its own, and the errors of the libraries

@@ -11,6 +11,7 @@ use lamport_seq::__private::text::one_line;
 use crate::args::Cli;
 use crate::exit::Exit;
 use crate::printer::{OutputError, Printer};
+use crate::store_options;
 
 const COUNT_HINT: &str =
     "`--count N` allocates N IDs, and `--range --count N` prints them as one block";
@@ -47,7 +48,7 @@ fn print_mistake(error: &clap::Error) {
 
     let path = subcommand(arguments());
     if let Some(hint) = alternative(error, &path) {
-        hints = vec![hint];
+        hints = vec![store_options::add_to(&hint)];
     }
     if hints.is_empty() {
         hints.push(format!("`lseq{path} --help` shows details"));

@@ -29,6 +29,7 @@ impl WatermarkFlags {
     }
 
     /// Returns the flags as arguments for another invocation of `lseq`.
+    #[cfg(feature = "bench")]
     pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
         self.values().map(|(key, value)| format!("--{}={value}", key.replace('_', "-")))
     }

@@ -52,8 +52,11 @@ impl Args {
         let target = self.target.parse()?;
         let advance = self.advance()?;
 
-        let connection =
-            context.connect_or(IfMissing::create_if(self.recreate && !self.dry_run))?;
+        let connection = if self.recreate && self.dry_run {
+            context.connect_to_read()?
+        } else {
+            context.connect_or(IfMissing::create_if(self.recreate))?
+        };
         let target = connection.wait(target.resolve(&connection.catalog()))?;
         let catalog = connection.catalog();
         let advanced = self.apply(&connection, &catalog, &target, advance)?;

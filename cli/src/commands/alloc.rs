@@ -1,6 +1,5 @@
 //! `lseq alloc`
 
-use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,6 +17,7 @@ use crate::ids::IdWriter;
 use crate::lost_writes;
 use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
+use crate::status_line;
 use crate::target::{Target, TargetArgs};
 
 /// The default for `--block`.
@@ -220,7 +220,7 @@ impl Job<'_> {
             sequence.check_jump(wanted.min(sequence.remaining()))?;
         }
 
-        let mut out = IdWriter::new(io::stdout().lock(), context.printer.is_json());
+        let mut out = IdWriter::new(status_line::Stdout, context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);
         let block = self.args.block.unwrap_or(match self.connection.store.declaration() {
             Declaration::Skip { .. } => DEFAULT_BLOCK_WITHIN_MARGIN,

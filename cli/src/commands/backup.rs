@@ -4,7 +4,7 @@
 //! first compared with its *evidence*: what watermarks and other records outside the row show to be
 //! reserved.
 
-use std::io::{self, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use anyhow::Context as _;
@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
+use crate::status_line;
 use crate::{definition, lost_writes, target};
 
 /// Write all sequences and keys to a file
@@ -62,7 +63,7 @@ impl Args {
 
         let write = |output: &mut dyn Write| write(&connection, &sequences, context, output);
         if is_piped {
-            write(&mut io::stdout().lock()).context("cannot write the backup")?;
+            write(&mut status_line::Stdout).context("cannot write the backup")?;
             return Ok(());
         }
 

@@ -41,7 +41,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let prefix = self.prefix.unwrap_or_default();
         let limit = self.limit.unwrap_or(u64::MAX);
-        let connection = context.connect()?;
+        let connection = context.connect_to_read()?;
         let Problems { corrupt, behind } =
             listing::print::<SequenceInfo>(context, &connection, &prefix, limit)?;
 

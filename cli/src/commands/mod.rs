@@ -125,7 +125,11 @@ pub(crate) fn run(
         Command::Import(args) => args.run(context)?,
         Command::Advance(args) => args.run(context)?,
         Command::Backup(args) => args.run(context)?,
-        Command::Recover(args) => args.run(context)?,
+        Command::Recover(args) => {
+            // A recovery can create sequences, and its dry run would vouch for the wrong store.
+            context.reject_forgotten_config()?;
+            args.run(context)?;
+        }
         Command::Move(args) => args.run(context)?,
         Command::Alter(args) => args.run(context)?,
         Command::Drop(args) => args.run(context)?,

@@ -15,6 +15,7 @@ use super::{Entry, Format, Parser};
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::progress::Progress;
+use crate::status_line;
 
 /// An open list.
 pub(crate) struct KeyFile {
@@ -27,7 +28,10 @@ impl KeyFile {
     /// Opens `path`, or standard input for `-`. Reads have no timeout, since an export may be slow.
     pub(crate) fn open(path: &Path, timeout: Duration) -> Result<Self, Failure> {
         if path.as_os_str() == "-" {
-            return Ok(Self { name: "standard input".to_owned(), reader: Box::new(io::stdin()) });
+            return Ok(Self {
+                name: "standard input".to_owned(),
+                reader: Box::new(status_line::Stdin),
+            });
         }
         let name = path.display().to_string();
         let file = open_within(path, timeout)

@@ -11,9 +11,9 @@ fn default_store_is_in_the_data_directory() {
     assert_snapshot!(env.run(&["alloc", "orders"]), @r#"
     --- exit 1
     note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
-    error: sequence `orders` does not exist in sqlite:[FOLDER]/data/lseq/lseq.db
+    error: the default store [FOLDER]/data/lseq/lseq.db does not exist; nothing was changed
 
-    hint: check the name and the store with `lseq list`. If the sequence is new, `lseq create orders` creates it, starting at 1; add `--start` to skip IDs that your data already has, or `--per-key` if it needs keys
+    hint: name your store with --store, LSEQ_STORE or LSEQ_CONFIG. To start with this file instead, run `lseq init`. If the file was lost, follow docs/guides/recovery.md
     "#);
     assert_snapshot!(env.run(&["alloc", "orders", "--create"]), @"
     1

@@ -184,13 +184,14 @@ impl Args {
             return Ok(None);
         }
 
-        let settings = context.settings()?;
+        let if_missing = IfMissing::create_if(!self.existing);
+        let settings = context.settings_or(if_missing)?;
         if self.mode.contains(&Mode::Naive) && settings.url.starts_with("sqlite:") {
             let message = "mode naive does not support SQLite stores";
             let hint = "use --store cassandra://HOST/KEYSPACE, or choose another mode";
             return Err(Failure::usage(message).hint(hint).into());
         }
-        context.connect_with(settings, IfMissing::create_if(!self.existing)).map(Some)
+        context.connect_with(settings, if_missing).map(Some)
     }
 
     /// If the buffered modes will start by waiting for the cluster's disks, explains that delay, and

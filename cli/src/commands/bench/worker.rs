@@ -6,9 +6,12 @@ use crate::connection;
 use crate::context::Context;
 use crate::printer::OutputError;
 use crate::report::Diagnostic;
+use crate::status_line;
 
 /// Runs the trial described on stdin. Errors are sent to the parent process to display.
 pub(super) fn measure(context: &Context) -> anyhow::Result<()> {
+    // The parent process shows the progress.
+    status_line::stop();
     let worker = Worker::new()?;
     if let Err(error) = run(context, &worker) {
         let diagnostic = serde_json::to_string(&Diagnostic::of(&error))?;

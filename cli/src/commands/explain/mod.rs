@@ -17,6 +17,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
+use crate::store_options;
 use crate::target::Target;
 
 /// Show which client issued an ID and when, or why it is missing
@@ -135,7 +136,7 @@ fn print(
         None => text::sentences(findings),
         Some(_) => text::table(findings, count, args.used.is_some()),
     };
-    printer.answer(text, &json!(null))
+    printer.answer(store_options::add_to(&text), &json!(null))
 }
 
 fn no_id(name: &SequenceName, first: i64, last: Option<i64>) -> Failure {

@@ -1,7 +1,7 @@
 //! Reads the `--used` list and compares it with the reservation records.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read as _};
+use std::io::Read as _;
 use std::path::Path;
 
 use lamport_seq::__private::text;
@@ -11,6 +11,7 @@ use super::finding::{Finding, was_never_issued};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::id_list;
+use crate::status_line;
 
 /// Enough for about 25 million IDs.
 const MAX_FILE_SIZE: u64 = 256 << 20;
@@ -29,7 +30,7 @@ impl Used {
 
         let text = if is_input {
             let mut bytes = Vec::new();
-            let read = io::stdin().lock().take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes);
+            let read = status_line::Stdin.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes);
             if bytes.len() as u64 > MAX_FILE_SIZE {
                 return Err(refused(
                     "the list exceeds 256 MiB; check one part of the range at a time",

@@ -24,7 +24,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let connection = context.connect()?;
+        let connection = context.connect_to_read()?;
         let prefix = self.prefix.unwrap_or_default();
 
         let corrupt = listing::print::<LeaseInfo>(context, &connection, &prefix, u64::MAX)?.corrupt;

@@ -14,6 +14,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::signals::Signals;
+use crate::status_line;
 use crate::{duration, report};
 
 /// Exit codes that follow `timeout(1)`.
@@ -113,10 +114,13 @@ impl Args {
 
         let granted = since_boot();
         let json = context.printer.is_json();
+        // The terminal belongs to the command while it runs.
+        let pause = status_line::pause();
         let outcome =
             Job::start(&self.command, lease.fencing_token(), kill_after, json).and_then(|job| {
                 connection.wait(job.wait(&mut signals, self.drain_timeout, || lease.remaining()))
             });
+        drop(pause);
         if outcome.as_ref().is_ok_and(|ended| ended.drain_expired) {
             context.printer.important_warning(&format!(
                 "terminated background processes that were still running {:?} after the command \

@@ -26,7 +26,7 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
-        let connection = context.connect()?;
+        let connection = context.connect_to_read()?;
 
         let (text, object) = match connection.wait(connection.catalog().lease(&name))? {
             Some(info) => (text(&info), object(&info)),

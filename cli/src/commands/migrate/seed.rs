@@ -50,10 +50,16 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
-        let may_create = self.execute && !plan.is_seeded();
-        let connection =
-            Connection::on(runner, context.settings()?, IfMissing::create_if(may_create))?
-                .after_skip()?;
+        let if_missing = IfMissing::create_if(self.execute && !plan.is_seeded());
+        let settings = if self.execute || plan.is_seeded() {
+            context.settings_or(if_missing)?
+        } else {
+            context.settings_to_read()?
+        };
+        if self.execute {
+            context.reject_forgotten_config()?;
+        }
+        let connection = Connection::on(runner, settings, if_missing)?.after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = connection.wait(seed(&mut plan, &mut source, &connection.store, options))?;
 

@@ -22,8 +22,8 @@ use crate::connection::{Connection, IfMissing};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
-use crate::logging;
 use crate::signals::Signals;
+use crate::{logging, status_line};
 
 impl Args {
     /// Validates the options, connects to the store, creates the sequences in `--create`, and
@@ -55,6 +55,13 @@ impl Args {
         let countdown = None;
         logging::start(log, context.printer, countdown)?;
 
+        // Binding needs a store. A busy port or a bad certificate must not leave a default one.
+        if let Some(settings) = context.temporary_settings()? {
+            let empty = context.connect_with(settings, IfMissing::Create)?;
+            let config = self.server_config(&file, options.clone(), &password);
+            empty.wait(Server::bind_with(empty.store.clone(), config)).map_err(to_failure)?;
+        }
+
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
@@ -72,6 +79,8 @@ impl Args {
         to_create.iter().try_for_each(|name| create(&connection, name))?;
 
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
+        // An idle server keeps nobody waiting.
+        status_line::stop();
         announce(context.printer, &server, &options, to_create)?;
         Ok(connection.wait(until_stopped(server, signals, hangups)))
     }

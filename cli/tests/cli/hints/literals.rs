@@ -15,10 +15,11 @@ const SOURCES: [&str; 6] =
     ["src", "bench/src", "cli/src", "doctor/src", "migrate/src", "serve/src"];
 
 /// The files and directories that may spell out commands.
-const EXEMPT: [&str; 3] = [
+const EXEMPT: [&str; 4] = [
     "src/error/suggestion.rs",
     // These add options to suggestions, and record the command line of a benchmark.
     "cli/src/report.rs",
+    "cli/src/store_options.rs",
     "cli/src/commands/bench/page.rs",
 ];
 

@@ -128,13 +128,13 @@ fn serve_table_accepts_the_command_line_options() {
     --- exit 2
     error: lseq.toml, line 3: `only` must be a string, integer or boolean, or an array of those
 
-    hint: `lseq --config lseq.toml --help` lists the valid entries
+    hint: `lseq --help` lists the valid entries
     ");
     assert_snapshot!(start("\nredi = '127.0.0.1:0'\n"), @"
     --- exit 2
     error: lseq.toml, line 4: `redi`: unknown option
 
-    hint: [serve] accepts the options of `lseq --config lseq.toml serve --help`, with _ for -
+    hint: [serve] accepts the options of `lseq serve --help`, with _ for -
     ");
     for wrong in
         ["redis = 'S3cret'", "view = 'S3cret'", "ids_per_call = 'S3cret'", "no_password = 'S3cret'"]
