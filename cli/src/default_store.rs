@@ -13,7 +13,8 @@ use crate::printer::Printer;
 /// The name that the manual gives to the configuration file. The file is never used implicitly,
 /// because the store would then depend on the working directory.
 const USUAL_CONFIG: &str = "lseq.toml";
-const CONFIG_HINT: &str = "repeat the command with `--config lseq.toml`, or set LSEQ_CONFIG";
+const CONFIG_HINT: &str =
+    "if you meant that store, repeat the command with `--config lseq.toml`, or set LSEQ_CONFIG";
 const LOCATION_HINT: &str = "choose another location with --store sqlite:FILE";
 
 /// Returns the settings of the default store, which do not create it.
@@ -113,8 +114,8 @@ pub(crate) fn require_file(settings: &Settings) -> Result<(), Failure> {
 
     let file = settings.file().unwrap_or_default();
     let message = format!("the default store {file} does not exist; nothing was changed");
-    if forgotten_config(settings).is_some() {
-        return Err(Failure::refused(message).hint(CONFIG_HINT));
+    if let Some(reason) = forgotten_config(settings) {
+        return Err(Failure::refused(message).hint(format!("{reason}; {CONFIG_HINT}")));
     }
 
     let hint = format!(

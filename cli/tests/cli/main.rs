@@ -42,7 +42,12 @@ mod sequences;
 mod serve;
 mod servers;
 mod settings;
+#[cfg(target_os = "linux")]
+mod status_line;
 mod store_status;
+#[cfg(unix)]
+mod throwaway_node;
 mod watermarks;
 #[cfg(feature = "migrate")]
 mod write_skew;
+mod wrong_store;
