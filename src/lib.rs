@@ -136,6 +136,8 @@ pub mod __private {
     pub use crate::store::watermark::{Claim, Claimed, Claims};
     /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
     pub mod admin {
+        pub use crate::catalog::change::{Widening, WideningReport, alter_all};
+        pub use crate::catalog::columns::with_configured_names;
         pub use crate::catalog::creation::{Created, Creation, CreationReport};
         pub use crate::catalog::disk::disk_wait;
         pub use crate::catalog::inventory::{

@@ -1,5 +1,6 @@
 //! The tables of the configuration file. The library reads its other keys.
 
+use lamport_seq::__private::settings::parse_columns;
 use lamport_seq::__private::text::line_at;
 use lamport_seq::SequenceName;
 use lamport_seq::store::cql::scan::Column;
@@ -33,7 +34,7 @@ impl Tables {
             match key.get_ref().to_ascii_lowercase().as_str() {
                 "serve" => tables.serve = settings(text, table)?,
                 "doctor" => tables.doctor = settings(text, table)?,
-                _ => tables.columns.extend(columns(table)?),
+                _ => tables.columns.extend(parse_columns::<Column>(table)?),
             }
         }
         Ok(tables)
@@ -62,28 +63,6 @@ fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, Str
         settings.push(Setting { line: line_at(text, at), name: name.to_ascii_lowercase(), values });
     }
     Ok(settings)
-}
-
-/// Parses `[columns]`. Its keys are sequence names, so they are case-sensitive.
-fn columns(table: &DeTable<'_>) -> Result<Vec<(SequenceName, Column)>, (usize, String)> {
-    let mut columns = Vec::new();
-    for (key, value) in table {
-        let at = key.span().start;
-        let name =
-            SequenceName::new(key.get_ref().as_ref()).map_err(|error| (at, error.to_string()))?;
-        let invalid = |problem: &str| (at, format!("`{name}` in [columns]: {problem}"));
-
-        let values = match value.get_ref() {
-            DeValue::Table(_) => return Err(invalid("a name that contains a dot must be quoted")),
-            DeValue::Array(list) if !list.is_empty() => &list[..],
-            _ => std::slice::from_ref(value),
-        };
-        for value in values {
-            let column = value.get_ref().as_str().unwrap_or_default().parse::<Column>();
-            columns.push((name.clone(), column.map_err(|error| invalid(&error.to_string()))?));
-        }
-    }
-    Ok(columns)
 }
 
 /// Converts a string, decimal integer or boolean to command-line syntax.

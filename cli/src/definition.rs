@@ -64,6 +64,11 @@ impl DefinitionArgs {
         *self != Self::default()
     }
 
+    /// Returns the value of `--start`.
+    pub(crate) fn start(&self) -> Option<i64> {
+        self.start
+    }
+
     /// Returns these flags with `--strict` set if `is_strict`.
     pub(crate) fn strict_if(self, is_strict: bool) -> Self {
         Self { strict: self.strict || is_strict, ..self }

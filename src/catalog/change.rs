@@ -4,6 +4,7 @@
 //! clients that may have earlier IDs buffered. A sequence's *position* is its row together with the
 //! *evidence*, its watermarks and journal entries. `catalog/mod.rs` defines the other terms.
 
+use super::columns::{self, NewSequence};
 use super::{
     Advance, Advanced, Catalog, MOVED, MOVING, Operation, blocked, clones, dropping, moves,
     skipping,
@@ -20,6 +21,7 @@ pub(super) async fn advance(
     name: &SequenceName,
     advance: Advance,
 ) -> Result<Advanced, Error> {
+    check_columns(catalog, name, advance).await?;
     let admission =
         if may_wait_for_disks(advance) { Some(skipping::enter(catalog).await?) } else { None };
 
@@ -35,6 +37,24 @@ pub(super) async fn advance(
         admission.cover(name).await?;
     }
     Ok(advanced)
+}
+
+/// Fails if `advance` would give a sequence a new row that is behind its configured columns.
+async fn check_columns(
+    catalog: &Catalog,
+    name: &SequenceName,
+    advance: Advance,
+) -> Result<(), Error> {
+    // A recovery scans the columns by itself.
+    let Some(definition) = advance.recreate.filter(|_| !advance.is_recovery) else { return Ok(()) };
+    if !columns::is_configured(&catalog.store, name) {
+        return Ok(());
+    }
+    let (None, _) = catalog.read_row(name).await? else { return Ok(()) };
+
+    let value = definition.furthest(definition.initial_value(), advance.above);
+    let new = NewSequence { name: name.clone(), definition, value, is_per_key: false };
+    columns::check(catalog, &new).await
 }
 
 fn may_wait_for_disks(advance: Advance) -> bool {
@@ -131,21 +151,62 @@ async fn prepare_advance(
     Ok(())
 }
 
-pub(super) async fn alter(
-    catalog: &Catalog,
-    name: &SequenceName,
-    min_value: Option<i64>,
-    max_value: Option<i64>,
-) -> Result<Definition, Error> {
+/// A request to widen the bounds of a sequence.
+#[derive(Clone, Debug)]
+pub struct Widening {
+    /// The sequence's name.
+    pub name: SequenceName,
+    /// The new minimum, or `None` to keep it.
+    pub min_value: Option<i64>,
+    /// The new maximum, or `None` to keep it.
+    pub max_value: Option<i64>,
+}
+
+/// The result of [`alter_all`].
+#[derive(Debug, Default)]
+pub struct WideningReport {
+    /// The new definitions, in the order of the request.
+    pub done: Vec<Definition>,
+    /// Why the next sequence failed, if one did. Those after it were not attempted.
+    pub failure: Option<Error>,
+}
+
+pub(super) async fn alter(catalog: &Catalog, widening: &Widening) -> Result<Definition, Error> {
+    // A report always includes the first sequence.
+    Ok(alter_all(catalog, std::slice::from_ref(widening)).await?.done[0])
+}
+
+/// Widens several sequences, which share one wait for the disks.
+///
+/// If one of them cannot have the new bounds, nothing is changed. Only a failure of the store or a
+/// concurrent change can leave the request half done.
+#[boxed]
+pub async fn alter_all(catalog: &Catalog, widenings: &[Widening]) -> Result<WideningReport, Error> {
     clones::check_original(catalog).await?;
     let admission = skipping::enter_if_declared(catalog).await?;
 
-    let alter = |operation: Operation| async move {
-        operation.protocol.repair(operation.deadline).await?;
-        operation.alter(min_value, max_value).await
-    };
-    let definition = catalog.run(name, alter).await?;
+    // The first sequence is checked by its write, before which nothing has changed.
+    for Widening { name, min_value, max_value } in widenings.iter().skip(1) {
+        let operation = catalog.operation(name).await?;
+        operation.widened(operation.existing().await?.definition(), *min_value, *max_value)?;
+    }
+
+    let mut report = WideningReport::default();
+    for &Widening { ref name, min_value, max_value } in widenings {
+        let alter = |operation: Operation| async move {
+            operation.protocol.repair(operation.deadline).await?;
+            operation.alter(min_value, max_value).await
+        };
+        match catalog.run(name, alter).await {
+            Ok(definition) => report.done.push(definition),
+            Err(error) if report.done.is_empty() => return Err(error),
+            Err(error) => {
+                report.failure = Some(error);
+                break;
+            }
+        }
+    }
 
     admission.leave(Vec::new()).await?;
-    Ok(definition)
+    Ok(report)
 }

@@ -1,5 +1,6 @@
 //! Creates one or several sequences, and waits for the disks if the store skips ahead.
 
+use super::columns::{self, NewSequence};
 use super::{Catalog, Operation, SequenceInfo, per_key, skipping};
 use crate::error::Error;
 use crate::protocol::Retry;
@@ -52,6 +53,7 @@ impl Creation {
         catalog: &Catalog,
         name: SequenceName,
     ) -> Result<Created, Error> {
+        self.check_columns(catalog, &name).await?;
         let created = self.write(catalog, &name).await?;
         self.await_disk(catalog, &name).await?;
         Ok(created)
@@ -71,6 +73,9 @@ impl Creation {
         for name in names.iter().skip(1) {
             self.check(catalog, name).await?;
         }
+        for name in names {
+            self.check_columns(catalog, name).await?;
+        }
 
         // An interrupted write can leave a sequence without its row, so only one runs at a time.
         let mut report = CreationReport::default();
@@ -89,6 +94,58 @@ impl Creation {
             report.done.iter().map(|created| self.await_disk(catalog, &created.name)).collect();
         try_join_all(waits).await?;
         Ok(report)
+    }
+
+    /// Like [`create_all`](Self::create_all), but passes the error of each name to `on_error`, and
+    /// continues without that name if it returns `Ok`.
+    #[boxed]
+    pub async fn create_each(
+        self,
+        catalog: &Catalog,
+        names: &[SequenceName],
+        on_error: &(dyn Fn(Error) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        let mut checked = Vec::new();
+        for name in names {
+            match self.check_columns(catalog, name).await {
+                Ok(()) => checked.push(name),
+                Err(error) => on_error(error)?,
+            }
+        }
+
+        let mut waits = Vec::new();
+        for name in checked {
+            match self.write(catalog, name).await {
+                Ok(_) => waits.push(self.await_disk(catalog, name)),
+                Err(error) => on_error(error)?,
+            }
+        }
+        try_join_all(waits).await.map(drop)
+    }
+
+    /// Fails if the sequence is new, and would repeat an ID in a column that the configuration
+    /// lists for it. Creates nothing.
+    #[boxed]
+    pub async fn check_columns(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+        if !columns::is_configured(&catalog.store, name) {
+            return Ok(());
+        }
+        let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
+        if protocol.read_creation(deadline).await?.is_some() {
+            return Ok(());
+        }
+
+        let Self { definition, is_per_key, .. } = self;
+        let value = definition.initial_value();
+        let new = NewSequence { name: name.clone(), definition, value, is_per_key };
+        let Err(refusal) = columns::check(catalog, &new).await else { return Ok(()) };
+
+        // The rows may come from a client that has created the sequence in the meantime. Or the
+        // store has lost it, and its watermarks allow a repair or call for a full recovery.
+        match catalog.get(name).await {
+            Err(Error::NotFound { .. }) => Err(refusal),
+            found => found.map(drop),
+        }
     }
 
     /// Fails if [`write`](Self::write) would refuse the name. Creates nothing.

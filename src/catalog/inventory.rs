@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use super::columns::with_configured_names;
 use super::read::inspect;
 use super::{Catalog, CorruptSequence, Operation, SequenceInfo};
 use crate::error::Error;
@@ -188,5 +189,5 @@ pub async fn known_names(catalog: &Catalog) -> KnownNames {
     let list = |until| catalog.store.store().list_creations(None, MAX_KNOWN_NAMES, until);
     let Ok(names) = catalog.retry(&list).await else { return KnownNames::default() };
     let is_complete = names.len() < MAX_KNOWN_NAMES as usize;
-    KnownNames::new(names, is_complete)
+    with_configured_names(&catalog.store, KnownNames::new(names, is_complete))
 }

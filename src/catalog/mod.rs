@@ -12,8 +12,9 @@
 //! - A *move* drops the sequences in one store and revives them in another, the *target*.
 //! - A *notice* asks *followers*, the running clients that watch for changes, to check a sequence.
 
-mod change;
+pub(crate) mod change;
 pub(crate) mod clones;
+pub(crate) mod columns;
 pub(crate) mod creation;
 pub(crate) mod disk;
 pub(crate) mod dropping;
@@ -130,9 +131,12 @@ impl Catalog {
     /// This takes two conditional writes, and reads that need every replica unless the store has
     /// declared a watermark store. It also reads and raises the durable watermarks.
     ///
+    /// The catalog of a [`Client`](crate::Client) first reads the columns that its configuration
+    /// lists for the sequence. That can scan whole tables, and each page has its own timeout.
+    ///
     /// # Errors
     ///
-    /// - [`Error::AlreadyExists`]: nothing was changed.
+    /// - [`Error::AlreadyExists`] or [`Error::IdInUse`]: nothing was changed.
     /// - [`Error::Unavailable`]: if the store failed between the two writes, the sequence has a
     ///   creation record but no row. See `docs/guides/operations.md` for recovery.
     pub async fn create<N>(&self, name: N, definition: Definition) -> Result<SequenceInfo, Error>
@@ -235,7 +239,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        change::alter(self, &to_name(name)?, min_value, max_value).await
+        change::alter(self, &change::Widening { name: to_name(name)?, min_value, max_value }).await
     }
 
     /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from

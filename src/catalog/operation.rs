@@ -393,12 +393,7 @@ impl Operation {
         loop {
             let row = self.existing().await?;
             let found = row.definition();
-            let min = min.unwrap_or(found.min_value());
-            let max = max.unwrap_or(found.max_value());
-            let wanted = found.with_bounds(min, max)?;
-            if !found.widens_to(&wanted) {
-                return Err(Error::NotWider { sequence: self.protocol.name().clone(), found });
-            }
+            let wanted = self.widened(found, min, max)?;
 
             if wanted != found {
                 self.recorder.alter(self.protocol.name(), &wanted);
@@ -414,6 +409,22 @@ impl Operation {
             self.protocol.record_bounds(wanted, self.deadline).await?;
             return Ok(wanted);
         }
+    }
+
+    /// Returns `found` with the given bounds, and fails if they are narrower.
+    pub(super) fn widened(
+        &self,
+        found: Definition,
+        min: Option<i64>,
+        max: Option<i64>,
+    ) -> Result<Definition, Error> {
+        let min = min.unwrap_or(found.min_value());
+        let max = max.unwrap_or(found.max_value());
+        let wanted = found.with_bounds(min, max)?;
+        if !found.widens_to(&wanted) {
+            return Err(Error::NotWider { sequence: self.protocol.name().clone(), found });
+        }
+        Ok(wanted)
     }
 
     /// Counts a conflict and backs off before the next attempt (S13).

@@ -31,6 +31,9 @@ use crate::settings::{Config, Settings, URL_HINT, Watermarks};
 /// | `LSEQ_WATERMARK_PASSWORD` or `LSEQ_WATERMARK_PASSWORD_FILE` | [`watermark_password`](Self::watermark_password) | None |
 /// | `LSEQ_WATERMARK_DIR` | [`watermark_dir`](Self::watermark_dir) | `~/.local/state/lseq/watermarks` for a cluster |
 /// | `LSEQ_WATERMARK_SCOPE` | [`watermark_scope`](Self::watermark_scope) | The names of the cluster and the keyspace |
+///
+/// Before the client creates a sequence that the file lists under `[columns]`, it reads those
+/// columns, and fails with [`Error::IdInUse`] if the sequence would repeat one of their IDs.
 #[derive(Clone)]
 #[must_use = "nothing is connected until it is awaited"]
 pub struct ClientBuilder {
@@ -216,9 +219,8 @@ impl ClientBuilder {
 
             let timeout = settings.timeout();
 
-            // If the application has supplied a session, only the watermark locations are missing.
             let store = match session {
-                Some(store) => settings.watermarks.add_to(&store, timeout).await?,
+                Some(store) => settings.apply_to(&store, timeout).await?,
                 None => Settings { creates, ..settings }.connect(timeout).await?,
             };
             Client::start(store, timeout, auto_recover, Some(Handle::current()), entropy).await
@@ -237,7 +239,7 @@ impl Origin {
             #[cfg(feature = "cassandra")]
             Self::Session(store) => {
                 warn_about_other_keyspace(&store, config);
-                (Some(store), Settings::default())
+                (Some(store), Settings { columns: config.id_columns()?, ..Settings::default() })
             }
             _ => {
                 let hint =

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::error::{Error, invalid};
 use crate::evidence::WatermarkOptions;
-use crate::handle::{Recover, StoreHandle};
+use crate::handle::{IdColumns, Recover, StoreHandle};
 use crate::recovery::automatic;
 use crate::runtime::{self, OsClock, TIMEOUT, deadline};
 use crate::store::Store;
@@ -40,13 +40,25 @@ impl StoreHandle {
 
     /// Wraps a shared store. Sends no request.
     pub fn from_arc(store: Arc<dyn Store>) -> Self {
-        Self::build(store, Arc::new(OsClock), WatermarkOptions::default(), RECOVER)
+        Self::build(
+            store,
+            Arc::new(OsClock),
+            WatermarkOptions::default(),
+            IdColumns::default(),
+            RECOVER,
+        )
     }
 
     /// Wraps a store and times its leases with `clock` instead of the system clock.
     #[cfg(feature = "testing")]
     pub fn with_clock(store: impl Store, clock: Arc<dyn runtime::Clock>) -> Self {
-        Self::build(Arc::new(store), clock, WatermarkOptions::default(), RECOVER)
+        Self::build(
+            Arc::new(store),
+            clock,
+            WatermarkOptions::default(),
+            IdColumns::default(),
+            RECOVER,
+        )
     }
 
     /// Returns a builder that connects to the store at `url` when awaited.

@@ -1,11 +1,11 @@
 //! Hints for a sequence that does not exist.
 //!
 //! Creating a sequence under a misspelled name starts a second series of IDs. A hint therefore
-//! offers `lseq create` only if no similar name is known.
+//! offers `lseq create` only if no similar name is known, and no table is known to store its IDs.
 
-use super::Suggestion::{Create, CreatePerKey, List};
+use super::Suggestion::{Create, CreateBeyondRows, CreatePerKey, List};
 use crate::text::is_deceptive;
-use crate::values::{Key, SequenceName};
+use crate::values::{Definition, Key, SequenceName};
 
 /// The largest number of typing errors in a similar name.
 const MAX_EDITS: usize = 2;
@@ -15,6 +15,15 @@ const MAX_EDITS: usize = 2;
 pub struct KnownNames {
     names: Vec<KnownName>,
     is_complete: bool,
+    /// The sequences that the configuration assigns to columns, whether or not they exist.
+    pub(crate) configured: Vec<ConfiguredName>,
+}
+
+/// A sequence that the configuration lists under `[columns]`.
+#[derive(Clone, Debug)]
+pub(crate) struct ConfiguredName {
+    pub(crate) name: SequenceName,
+    pub(crate) is_per_key: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -42,7 +51,8 @@ impl KnownName {
 impl KnownNames {
     /// Creates a set of names. Unless it is complete, hints never suggest creating a sequence.
     pub fn new(names: impl IntoIterator<Item = SequenceName>, is_complete: bool) -> Self {
-        Self { names: names.into_iter().map(KnownName::new).collect(), is_complete }
+        let names = names.into_iter().map(KnownName::new).collect();
+        Self { names, is_complete, configured: Vec::new() }
     }
 
     /// Returns the name that was most likely meant instead of `missing`.
@@ -68,12 +78,40 @@ impl KnownNames {
 
     /// Returns the hint for `missing`. `has_key` tells whether the request also gave a key.
     pub fn hint(&self, missing: &SequenceName, has_key: bool) -> String {
+        let parent = super::parent_of(missing);
+        let is_meant = |known: &&ConfiguredName| {
+            known.name == *missing || (known.is_per_key && known.name == parent)
+        };
+        if let Some(ConfiguredName { name, is_per_key }) = self.configured.iter().find(is_meant) {
+            // A recovery derives only the definition of an ordinary sequence from its columns.
+            let definition = is_per_key.then(Definition::default);
+            return format!(
+                "[columns] names a table for `{name}`; {}. If the table has never had rows, \
+                 create the sequence instead",
+                rows_hint(name, definition.as_ref(), *is_per_key)
+            );
+        }
+
         match self.similar(missing) {
             Some(similar) if !is_deceptive(missing.as_str()) => suggestion(missing, similar),
             _ if self.is_complete || is_deceptive(missing.as_str()) => hint(missing, has_key),
             _ => check(),
         }
     }
+}
+
+/// Returns the hint for a sequence that does not exist, although its table may have rows.
+pub(super) fn rows_hint(
+    name: &SequenceName,
+    definition: Option<&Definition>,
+    is_per_key: bool,
+) -> String {
+    format!(
+        "if the sequence has existed before, this is the wrong store or it has lost data: see \
+         docs/guides/recovery.md. Otherwise stop whatever assigns the table's IDs now, and run {} \
+         to continue beyond its rows",
+        CreateBeyondRows { name: name.as_str(), definition, is_per_key }
+    )
 }
 
 fn check() -> String {

@@ -286,6 +286,22 @@ pub enum Error {
         /// The store's last error.
         source: StoreError,
     },
+    /// A new sequence would repeat an ID in a column that the configuration file lists for it under
+    /// `[columns]`. Nothing was changed.
+    #[error("sequence `{sequence}` was not created, because it would repeat ID {id} in {column}")]
+    #[non_exhaustive]
+    IdInUse {
+        /// The sequence's name.
+        sequence: SequenceName,
+        /// The column, as `KEYSPACE.TABLE.COLUMN`.
+        column: String,
+        /// The first such ID that was found, which need not be the furthest.
+        id: i64,
+        /// The requested definition.
+        definition: Definition,
+        /// Whether a per-key sequence was requested.
+        is_per_key: bool,
+    },
 }
 
 /// Creates an [`Error::InvalidOption`].
@@ -407,6 +423,9 @@ impl Error {
                 "{} shows its definition; use `create_if_missing` to accept an identical sequence",
                 Suggestion::Status(sequence.as_str())
             ),
+            Self::IdInUse { sequence, definition, is_per_key, .. } => {
+                missing::rows_hint(sequence, Some(definition), *is_per_key)
+            }
             Self::DefinitionMismatch { sequence, found, .. } => format!(
                 "a definition is immutable, but {} widens its bounds, provided no other system \
                  issues those IDs; otherwise use the stored definition",

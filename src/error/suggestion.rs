@@ -27,11 +27,13 @@ pub enum Suggestion<'a> {
 
     Create(&'a str),
     CreatePerKey(&'a str),
+    CreateBeyondRows { name: &'a str, definition: Option<&'a Definition>, is_per_key: bool },
     CreateWithStart,
     CreateWithBounds,
     Alloc(&'a str),
     RecordHistory,
     Advance(&'a str),
+    AdvanceAbove { name: &'a str, above: i64, is_large: bool },
     AdvanceKey { name: &'a str, key: &'a str, above: i64, is_large: bool },
     Recreate { name: &'a str, definition: &'a Definition },
     Widen { name: &'a str, is_ascending: bool },
@@ -89,11 +91,20 @@ impl Suggestion<'_> {
 
             Self::Create(name) => on("create", name),
             Self::CreatePerKey(name) => on("create --per-key", name),
+            Self::CreateBeyondRows { name, definition, is_per_key } => {
+                let kind = if is_per_key { " --per-key" } else { "" };
+                let flags = definition.map(explicit_flags).unwrap_or_default();
+                on(&format!("recover --execute{kind}{flags}"), name)
+            }
             Self::CreateWithStart => "create --start N NEW".to_owned(),
             Self::CreateWithBounds => "create --min MIN --max MAX NEW".to_owned(),
             Self::Alloc(name) => on("alloc", name),
             Self::RecordHistory => "alloc NAME --history FILE".to_owned(),
             Self::Advance(name) => on("advance --above ID", name),
+            Self::AdvanceAbove { name, above, is_large } => {
+                let consent = if is_large { " --yes" } else { "" };
+                on(&format!("advance --above {above}{consent}"), name)
+            }
             Self::AdvanceKey { name, key, above, is_large } => {
                 let consent = if is_large { " --yes" } else { "" };
                 on(&format!("advance --key={} --above={above}{consent}", shell_word(key)), name)
@@ -187,6 +198,15 @@ fn flags(definition: &Definition) -> String {
         flags.push(" --strict".to_owned());
     }
     flags.concat()
+}
+
+/// Like [`flags`], but never empty, because `lseq recover` would then choose its own bounds.
+fn explicit_flags(definition: &Definition) -> String {
+    if *definition == Definition::default() {
+        " --increment 1".to_owned()
+    } else {
+        flags(definition)
+    }
 }
 
 #[cfg(test)]

@@ -48,6 +48,9 @@ use crate::values::SequenceName;
 /// How many buffers of each kind are filled at a time. This leaves SQL connections for callers.
 const BACKGROUND_SLOTS: usize = 2;
 
+/// The application columns that store each sequence's IDs, as the configuration spells them.
+pub(crate) type IdColumns = Arc<[(SequenceName, String)]>;
+
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
 /// Most applications use a [`Client`](crate::Client), which adds the settings and the background
@@ -70,6 +73,7 @@ struct Inner {
     watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
+    id_columns: IdColumns,
     guard: Guard,
     recoveries: Recoveries,
     restore: Mutex<Restore>,
@@ -85,14 +89,31 @@ impl StoreHandle {
     pub(crate) fn with_clock_of(other: Option<&Self>, store: impl Store) -> Self {
         let clock =
             other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
-        Self::build(Arc::new(store), clock, WatermarkOptions::default(), |_, _| Box::pin(async {}))
+        Self::build(
+            Arc::new(store),
+            clock,
+            WatermarkOptions::default(),
+            IdColumns::default(),
+            |_, _| Box::pin(async {}),
+        )
     }
 
     /// Returns a new handle to the same store that also keeps durable watermarks in the given
     /// locations. Generators already opened through `self` are unaffected.
     #[must_use]
     pub fn with_watermarks(&self, options: WatermarkOptions) -> Self {
-        Self::build(self.store().clone(), self.clock().clone(), options, self.0.recover)
+        let columns = self.0.id_columns.clone();
+        Self::build(self.store().clone(), self.clock().clone(), options, columns, self.0.recover)
+    }
+
+    /// Returns a new handle to the same store, which reads `columns` before it creates a sequence.
+    pub(crate) fn with_id_columns(&self, columns: IdColumns) -> Self {
+        let options = self.0.locations.options();
+        Self::build(self.store().clone(), self.clock().clone(), options, columns, self.0.recover)
+    }
+
+    pub(crate) fn id_columns(&self) -> &[(SequenceName, String)] {
+        &self.0.id_columns
     }
 
     /// Returns a new handle with the same store and watermark locations, but without the rows and
@@ -114,6 +135,7 @@ impl StoreHandle {
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
         options: WatermarkOptions,
+        id_columns: IdColumns,
         recover: Recover,
     ) -> Self {
         let locations = Arc::new(Locations::new(store.clone(), options));
@@ -132,6 +154,7 @@ impl StoreHandle {
                 records,
                 guard: Guard::new(clock.clone(), locations.clone()),
                 locations,
+                id_columns,
                 recoveries: Recoveries::new(clock.clone()),
                 restore: Mutex::default(),
                 recover,

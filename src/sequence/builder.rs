@@ -14,12 +14,13 @@ use super::demand::MIN_LOOKAHEAD;
 use super::generator::{Generator, Policy};
 use super::outage_buffer::OutageBuffer;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
-use crate::catalog::{Catalog, skipping};
+use crate::catalog::creation::Creation;
+use crate::catalog::{Catalog, columns, skipping};
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
+use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, boxed, deadline};
 use crate::store::Row;
 use crate::values::{Definition, InvalidName, SequenceName};
 
@@ -251,6 +252,8 @@ impl SequenceBuilder {
     /// definition. By default, opening a missing sequence fails with [`Error::NotFound`].
     ///
     /// A sequence that lost its row is never recreated: opening fails with [`Error::Stopped`].
+    /// Like [`Catalog::create`], a creation first reads the sequence's configured columns, and may
+    /// fail with [`Error::IdInUse`].
     pub fn create_if_missing(mut self, definition: Definition) -> Self {
         self.create = true;
         self.expect(definition)
@@ -300,12 +303,34 @@ impl SequenceBuilder {
     }
 
     async fn open(&self) -> Result<Sequence, Error> {
+        // Reading the columns can outlast the timeout, so it happens between two attempts.
+        if self.create
+            && let Ok(name) = &self.name
+            && columns::is_configured(&self.store, name)
+        {
+            let existing = Self { create: false, ..self.clone() };
+            match existing.try_open().await {
+                Err(Error::NotFound { .. }) => {}
+                opened => return opened,
+            }
+
+            let definition = self.expected.unwrap_or_default();
+            let creation = Creation { definition, is_per_key: false, may_exist: true };
+            creation.check_columns(&self.catalog(), name).await?;
+        }
+        self.try_open().await
+    }
+
+    fn catalog(&self) -> Catalog {
+        Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) }.timeout(self.timeout)
+    }
+
+    #[boxed]
+    async fn try_open(&self) -> Result<Sequence, Error> {
         let deadline = deadline(self.timeout)?;
 
         // Until a skip is done, the row may be behind its watermarks (S25).
-        let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
-        let catalog = catalog.timeout(self.timeout);
-        let admission = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
+        let admission = skipping::enter_for(&self.catalog(), self.name.as_ref().ok()).await?;
         self.store.guard().warn_if_unprotected();
 
         let deadline = deadline + admission.delay;

@@ -3,17 +3,19 @@
 //! `config.rs` finds each value. This file validates those of a store and connects to it, and
 //! `watermarks.rs` does the same for the watermark locations.
 
+mod columns;
 mod config;
 mod variables;
 mod watermarks;
 
 use std::time::Duration;
 
+pub use self::columns::parse_columns;
 pub use self::config::{Config, KEYS, Password, parse, parse_timeout};
 pub use self::variables::{password_variable, read_password, user_directory};
 pub use self::watermarks::{Independent, Watermarks};
 use crate::error::{Error, invalid_setting};
-use crate::handle::StoreHandle;
+use crate::handle::{IdColumns, StoreHandle};
 use crate::runtime::{TIMEOUT, boxed};
 use crate::store::address;
 use crate::text::credentials;
@@ -39,6 +41,8 @@ pub struct Settings {
     pub creates: bool,
     /// The watermark locations outside the store.
     pub watermarks: Watermarks,
+    /// The application columns to read before a sequence is created.
+    pub columns: IdColumns,
 }
 
 impl Settings {
@@ -53,7 +57,7 @@ impl Settings {
         }
         let url =
             address(&url).map_err(|why| invalid_setting(why.to_string(), Some(URL_SOURCE_HINT)))?;
-        Self::new(url, "password", config).map(Some)
+        Ok(Some(Self { columns: config.id_columns()?, ..Self::new(url, "password", config)? }))
     }
 
     /// Returns the settings of the `watermark` or `target` store, which has a password of its own.
@@ -86,7 +90,16 @@ impl Settings {
 
     /// Connects to the store and its watermark locations, each within `timeout`.
     pub async fn connect(&self, timeout: Duration) -> Result<StoreHandle, Error> {
-        self.watermarks.add_to(&self.connect_alone(timeout).await?, timeout).await
+        self.apply_to(&self.connect_alone(timeout).await?, timeout).await
+    }
+
+    /// Adds the columns and the watermark locations to a store that is already connected.
+    pub(crate) async fn apply_to(
+        &self,
+        store: &StoreHandle,
+        timeout: Duration,
+    ) -> Result<StoreHandle, Error> {
+        self.watermarks.add_to(&store.with_id_columns(self.columns.clone()), timeout).await
     }
 
     #[boxed]

@@ -161,7 +161,8 @@ impl Job<'_> {
                  to create a per-key sequence, use another name and pass the key with --key"
             ));
         }
-        self.open(connection.remaining())
+        // Scanning the sequence's columns may have used up the remaining time.
+        self.open(connection.timeout())
     }
 
     fn open(&self, timeout: Duration) -> Result<Sequence, Error> {

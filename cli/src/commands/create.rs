@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::SkipObstacle;
 use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
-use lamport_seq::store::cql::scan::Column;
-use lamport_seq::{Definition, Error, SequenceName};
+use lamport_seq::__private::{SkipObstacle, Suggestion};
+use lamport_seq::{Advance, Definition, Error, SequenceName};
 use serde_json::json;
 
 use crate::connection::{Connection, IfMissing};
@@ -23,6 +22,9 @@ use crate::skip_obstacles;
 ///
 /// Several sequences get the same definition, and share one wait for the cluster's disks. If one of
 /// the names cannot be used, none is created.
+///
+/// If the configuration file lists the sequence under `[columns]`, this first reads those tables,
+/// and refuses to create a sequence that would repeat one of their IDs.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq create tickets --start 5001  Continue after existing IDs
@@ -51,7 +53,6 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let names = parse_names(&self.names)?;
-        let columns = &context.tables()?.columns;
         // After a crash, wait until the sequences have skipped ahead, if the store requires that.
         let connection = context.connect_or(IfMissing::Create)?.after_skip()?;
         let catalog = connection.catalog();
@@ -69,7 +70,10 @@ impl Args {
             Creation { definition, is_per_key: self.per_key, may_exist: self.if_not_exists };
         let CreationReport { done, failure } = connection
             .wait(creation.create_all(&catalog, &names))
-            .map_err(|error| explain(error, creation, &connection))?;
+            .map_err(|error| match self.definition.start() {
+                Some(start) if !self.per_key => suggest_advance(error, start, &connection),
+                _ => explain(error, creation, &connection),
+            })?;
 
         for (created, keys) in done.iter().zip(&unusable_keys) {
             if created.is_new {
@@ -78,7 +82,6 @@ impl Args {
         }
         let printed =
             done.iter().try_for_each(|created| show(created, definition, context.printer));
-        warn_of_unread_columns(&done, columns, context.printer);
         warn_of_obstacles(&done, context, &connection);
 
         if let Some(error) = failure {
@@ -116,6 +119,32 @@ fn parse_names(arguments: &[String]) -> anyhow::Result<Vec<SequenceName>> {
     Ok(names)
 }
 
+/// Suggests `lseq advance` if the sequence exists, and has not reached the requested `start`.
+fn suggest_advance(error: Error, start: i64, connection: &Connection) -> anyhow::Error {
+    let (Error::AlreadyExists { sequence, .. } | Error::DefinitionMismatch { sequence, .. }) =
+        &error
+    else {
+        return error.into();
+    };
+    let catalog = connection.client().catalog();
+    let Ok(existing) = connection.wait(admin::inspect(&catalog, sequence)) else {
+        return error.into();
+    };
+
+    let above = start.saturating_sub(existing.definition.increment_by().signum());
+    let is_large = match connection.wait(catalog.advance(sequence, Advance::above(above).dry_run()))
+    {
+        Ok(advanced) if advanced.before != Some(advanced.after) => false,
+        Err(Error::JumpTooFar { .. }) => true,
+        _ => return error.into(),
+    };
+    let hint = format!(
+        "nothing was changed; {} skips the IDs before {start}, which cannot be undone",
+        Suggestion::AdvanceAbove { name: sequence.as_str(), above, is_large }
+    );
+    Failure::refused(error.to_string()).hint(hint).into()
+}
+
 /// Rewords the error for a per-key sequence whose name belongs to an ordinary one.
 fn explain(error: Error, creation: Creation, connection: &Connection) -> anyhow::Error {
     let name = match &error {
@@ -141,23 +170,6 @@ fn warn_of_unusable_keys(keys: &[SequenceName], printer: Printer) {
             "`{key}` can never be used as a key, because a dropped sequence has that name; use \
              another key, or a per-key sequence with another name"
         ));
-    }
-}
-
-/// Warns of each new sequence that the configuration file already assigns to a column. After a
-/// TRUNCATE of the store, only that file shows that the sequence has issued IDs before.
-fn warn_of_unread_columns(
-    sequences: &[Created],
-    columns: &[(SequenceName, Column)],
-    printer: Printer,
-) {
-    for Created { name, .. } in sequences.iter().filter(|created| created.is_new) {
-        if let Some((_, column)) = columns.iter().find(|(sequence, _)| sequence == name) {
-            printer.warning(&format!(
-                "the IDs of `{name}` go to {column}, which was not read; if that table has rows, \
-                 follow docs/guides/recovery.md before you take an ID"
-            ));
-        }
     }
 }
 

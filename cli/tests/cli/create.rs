@@ -1,4 +1,7 @@
-//! `lseq create` with several names.
+//! `lseq create` and `lseq alter` with several names.
+
+#[cfg(all(target_os = "linux", feature = "serve"))]
+pub(crate) mod columns;
 
 use insta::assert_snapshot;
 
@@ -55,4 +58,21 @@ fn a_new_sequence_with_a_configured_column_points_to_the_recovery() {
 
     assert_eq!(warnings(), 1);
     assert_eq!(warnings(), 0, "the sequence exists already");
+}
+
+#[test]
+fn several_sequences_are_widened_together_or_not_at_all() {
+    let env = TestEnv::with_sequence(&["a", "b", "old", "--max=9"]);
+    env.ok(&["create", "wide"]);
+    env.ok(&["drop", "old", "--yes"]);
+    for (other, why) in
+        [("wide", "only be widened"), ("typo", "does not exist"), ("old", "dropped")]
+    {
+        env.fails(1, why, &["alter", "a", other, "--max=50"]);
+    }
+
+    assert_snapshot!(env.run(&["alter", "a", "b", "a", "--max=50"]), @"
+    a: start 1 increment 1 min 1 max 9 -> start 1 increment 1 min 1 max 50
+    b: start 1 increment 1 min 1 max 9 -> start 1 increment 1 min 1 max 50
+    ");
 }

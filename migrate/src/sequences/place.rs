@@ -3,6 +3,7 @@
 //! A stored sequence has a creation record and a *row*, which holds its value. It is *missing* if
 //! only the record exists, and `retired` if it was dropped.
 
+use lamport_seq::__private::admin::Creation;
 use lamport_seq::__private::boxed;
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 
@@ -112,6 +113,9 @@ async fn place(
         Err(error) if is_missing(&error) && mode.recreate => None,
         // A dry run reports the creation without making it.
         Err(Error::NotFound { .. }) if !mode.execute => {
+            let definition = planned.definition;
+            let creation = Creation { definition, is_per_key: false, may_exist: false };
+            creation.check_columns(catalog, name).await?;
             return Ok(Placement { placed: Placed::Created, created: None });
         }
         // A concurrent run may be between the two writes of a creation; `create` waits for it.

@@ -67,7 +67,8 @@ impl Ids {
             let parent = Key::split(missing.as_str()).map(|(parent, _)| parent);
             let names = self.only.iter().filter(|name| Some(name.as_str()) != parent);
             let is_complete = true;
-            return Arc::new(KnownNames::new(names.cloned(), is_complete));
+            let known = KnownNames::new(names.cloned(), is_complete);
+            return Arc::new(admin::with_configured_names(&self.store, known));
         }
 
         let mut cache = self.names.0.lock().await;

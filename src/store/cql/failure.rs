@@ -168,6 +168,12 @@ pub(super) fn is_read_failure(error: &StoreError) -> bool {
     is_tombstone_limit(error) || error.to_string().ends_with(READ_FAILED)
 }
 
+/// Returns whether a read was rejected because the role lacks the `SELECT` privilege.
+pub(super) fn is_select_denied(error: &StoreError) -> bool {
+    let reason = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
+    !error.is_transient() && reason.to_ascii_lowercase().contains("no select permission")
+}
+
 /// Adds `hint` to a rejection, unless a guardrail caused it, which has its own hint.
 fn hint_if_refused(error: StoreError, hint: &str) -> StoreError {
     if error.kind() != StoreErrorKind::Refused || error.hint() == Some(GUARDRAIL_HINT) {

@@ -8,6 +8,7 @@ mod values;
 use std::path::Path;
 use std::{fs, io};
 
+use lamport_seq::__private::admin::Creation;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
@@ -76,7 +77,7 @@ impl Args {
         let config = self.server_config(&file, options.clone(), &password);
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
-        to_create.iter().try_for_each(|name| create(&connection, name))?;
+        create(&connection, to_create)?;
 
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
         // An idle server keeps nobody waiting.
@@ -114,14 +115,21 @@ fn create_watermark_directory(connection: &Connection) {
     }
 }
 
-/// Creates a sequence unless it exists. One that was lost does not prevent startup: the server
-/// refuses it until it is recovered, and serves the others (S20).
-fn create(connection: &Connection, name: &SequenceName) -> Result<(), Error> {
+/// Creates the sequences that do not exist, with one wait for the disks.
+fn create(connection: &Connection, names: &[SequenceName]) -> Result<(), Error> {
     // Confirming that a row is missing takes half of the timeout, so each name gets its own.
     let catalog = Catalog::new(&connection.store).timeout(connection.timeout());
-    match connection.wait(catalog.create(name, Definition::default())) {
-        Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
-        Err(Error::Stopped(stop))
+    let creation =
+        Creation { definition: Definition::default(), is_per_key: false, may_exist: false };
+    connection.wait(creation.create_each(&catalog, names, &accept_existing))
+}
+
+/// Accepts the error for a sequence that exists, whatever its definition. One that was lost does
+/// not prevent startup: the server refuses it until it is recovered, and serves the others (S20).
+fn accept_existing(error: Error) -> Result<(), Error> {
+    match error {
+        Error::AlreadyExists { .. } => Ok(()),
+        Error::Stopped(stop)
             if matches!(
                 stop.cause,
                 StopCause::Missing
@@ -131,10 +139,11 @@ fn create(connection: &Connection, name: &SequenceName) -> Result<(), Error> {
                     | StopCause::AwaitingRecovery
             ) =>
         {
-            tracing::warn!(sequence = %name, error = %stop, hint = stop.hint(), "not ready yet");
+            let sequence = &stop.sequence;
+            tracing::warn!(%sequence, error = %stop, hint = stop.hint(), "not ready yet");
             Ok(())
         }
-        Err(error) => Err(error),
+        error => Err(error),
     }
 }
 

@@ -160,8 +160,6 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     plain(&[
         format!("CREATE KEYSPACE {keyspace} WITH replication = {}", replication(1)),
         format!("CREATE TABLE {table} (id bigint PRIMARY KEY, \"Refund ID\" int)"),
-        insert(1),
-        insert(100),
     ])
     .unwrap();
     let env = live.new_env().with("LSEQ_CONFIG", "lseq.toml");
@@ -170,6 +168,7 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     env.ok(&["create", "down", "--increment=-1"]);
     allocate(&env, "down");
     allocate(&env, "Up");
+    plain(&[insert(1), insert(100)]).unwrap();
     let passed = env.ok(&["doctor", "--scan"]);
     assert!(passed.contains(".orders.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
 

@@ -4,6 +4,7 @@
 //! issued twice. A new variant of [`Suggestion`] needs a case in the table below.
 
 mod cluster;
+mod creation;
 mod literals;
 mod migration;
 mod recovery;
@@ -50,12 +51,14 @@ cases! {
 
     Create => sequences::missing_sequence;
     CreatePerKey => sequences::missing_per_key_sequence;
+    CreateBeyondRows => #[ignore = "live: needs a Cassandra cluster"] creation::live_full_table;
     CreateWithStart => #[ignore = "live: needs a Cassandra cluster"] cluster::live_future_write;
     CreateWithBounds => sequences::bigint_limit;
     Alloc => sequences::nextval_subcommand;
     RecordHistory => sequences::empty_history;
     Advance => sequences::setval_subcommand, sequences::unreserved_id_in_use,
         recovery::damaged_file;
+    AdvanceAbove => creation::later_start;
     AdvanceKey => sequences::other_spelling;
     Recreate => recovery::lost_file;
     Widen => sequences::exhausted_sequence_or_key, sequences::exhausted_in_server;

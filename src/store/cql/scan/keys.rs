@@ -1,6 +1,7 @@
 //! Finds the furthest ID of each key of a per-key sequence.
 
 use std::collections::HashMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use chrono::NaiveDate;
@@ -42,7 +43,7 @@ pub fn scan_keys<'a>(
             for (key, id) in furthest_ids(rows, &definition, &mut summary) {
                 on_key(&key, id).map_err(|error| key_rejected(&error))?;
             }
-            Ok(())
+            Ok(ControlFlow::Continue(()))
         };
 
         summary.column_type =

@@ -20,8 +20,10 @@ mod column;
 mod keys;
 mod options;
 mod reader;
+mod search;
 mod summary;
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +37,7 @@ pub use self::column::{Column, InvalidColumn};
 pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
 use self::reader::{Cursor, Reader};
+pub(crate) use self::search::{Search, find_id};
 pub use self::summary::ScanSummary;
 use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind, refused};
@@ -82,7 +85,7 @@ pub fn scan<'a>(
             for row in rows {
                 summary.add_row(row.columns.first().and_then(Option::as_ref), options.definition);
             }
-            Ok(())
+            Ok(ControlFlow::Continue(()))
         };
 
         summary.column_type =
@@ -91,10 +94,10 @@ pub fn scan<'a>(
     })
 }
 
-type OnPage<'a> = dyn FnMut(&[Row]) -> Result<(), StoreError> + Send + 'a;
+type OnPage<'a> = dyn FnMut(&[Row]) -> Result<ControlFlow<()>, StoreError> + Send + 'a;
 
-/// Reads all token ranges, and returns the column's type. Each row starts with the ID, followed by
-/// any key columns.
+/// Reads all token ranges unless `on_page` breaks, and returns the column's type. Each row starts
+/// with the ID, followed by any key columns.
 #[boxed]
 async fn for_each_page(
     session: &Arc<Session>,
@@ -119,7 +122,9 @@ async fn for_each_page(
                 .with_source(error)
         })?;
         let (rows, rest_of_range) = page?;
-        on_page(&rows)?;
+        if on_page(&rows)?.is_break() {
+            break;
+        }
 
         progress.rows += rows.len() as u64;
         if rest_of_range.is_none() {

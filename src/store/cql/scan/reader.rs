@@ -101,6 +101,29 @@ impl Reader {
     }
 }
 
+/// Returns `false` if the table of `column` is missing or empty. Reads at most one row.
+pub(super) async fn may_have_rows(
+    session: &Session,
+    column: &Column,
+    options: ScanOptions,
+) -> Result<bool, StoreError> {
+    let schema = TableSchema::read(session, column, options.timeout).await?;
+    if schema.columns.is_empty() {
+        return Ok(false);
+    }
+
+    let key = schema.partition_key().join(", ");
+    let mut statement = Statement::new(format!("SELECT {key} FROM {} LIMIT 1", column.table()));
+    statement.set_consistency(options.consistency);
+    match fetch_page::<Row>(session, statement, &(), PagingState::start(), options.timeout).await {
+        // ScyllaDB can return an empty page before the end of the table.
+        Ok((rows, next)) => Ok(!rows.is_empty() || next.is_some()),
+        // A scan divides the table, so each of its reads meets fewer tombstones.
+        Err(error) if is_read_failure(&error) => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
 /// The columns of the table that is scanned.
 struct TableSchema<'a> {
     scanned: &'a Column,

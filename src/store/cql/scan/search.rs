@@ -1,0 +1,78 @@
+//! Searches a column for any ID that a sequence has yet to issue.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use scylla::client::session::Session;
+use scylla::statement::Consistency;
+use scylla::value::Row;
+
+use super::reader::may_have_rows;
+use super::summary::{fits, integer};
+use super::{Column, ScanOptions, for_each_page};
+use crate::runtime::boxed;
+use crate::store::StoreError;
+use crate::store::cql::failure::is_select_denied;
+use crate::values::Definition;
+
+/// The result of [`find_id`].
+pub(crate) enum Search {
+    Found(i64),
+    /// The table has no such ID, or does not exist.
+    Absent,
+    /// The role may not read the table.
+    Denied,
+}
+
+/// Searches `column` for an ID that a sequence at `value` would issue, and stops at the first.
+/// `timeout` applies to each page.
+pub(crate) async fn find_id(
+    session: &Arc<Session>,
+    column: &Column,
+    definition: Definition,
+    value: i64,
+    timeout: Duration,
+) -> Result<Search, StoreError> {
+    let is_match = |id: i64| fits(id, &definition) && definition.is_beyond(id, value);
+    let options = ScanOptions::default().timeout(timeout);
+    let mut found = first_match(session, column, options, &is_match).await;
+
+    // A table has rows on every node, and one node that is down must not prevent all creations.
+    if found.as_ref().is_err_and(StoreError::is_transient) {
+        tracing::warn!(
+            target: "lamport_seq::watermarks", %column,
+            "cannot read all replicas of the table; trying a majority of them"
+        );
+        let options = options.consistency(Consistency::Quorum);
+        found = first_match(session, column, options, &is_match).await;
+    }
+
+    match found {
+        Ok(id) => Ok(id.map_or(Search::Absent, Search::Found)),
+        Err(error) if is_select_denied(&error) => Ok(Search::Denied),
+        Err(error) => Err(error),
+    }
+}
+
+#[boxed]
+async fn first_match(
+    session: &Arc<Session>,
+    column: &Column,
+    options: ScanOptions,
+    is_match: &(dyn Fn(i64) -> bool + Sync),
+) -> Result<Option<i64>, StoreError> {
+    if !may_have_rows(session, column, options).await? {
+        return Ok(None);
+    }
+
+    tracing::info!(%column, "scanning the table for IDs that the new sequence would repeat");
+    let mut found = None;
+    let mut on_page = |rows: &[Row]| {
+        let mut ids = rows.iter().filter_map(|row| integer(row.columns.first()?.as_ref()?));
+        found = ids.find(|id| is_match(*id));
+        Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    };
+    for_each_page(session, column, options, &mut |_| (), &mut on_page).await?;
+    Ok(found)
+}
