@@ -168,6 +168,22 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
+    /// Records the server behind a known URL, unless one is recorded. Otherwise the first client to
+    /// reserve would choose the server, even with the URL of a copy.
+    #[boxed]
+    pub(crate) async fn record_first_server(self, choice: &'a Choice) -> Result<(), StoreError> {
+        let Some(tag) = self.locations.server() else { return Ok(()) };
+        let name = &server_name(*choice);
+        let is_recorded = self.read_heartbeat(WatermarkKind::Store, name).await?.is_some();
+        if is_recorded || !self.read_url(choice).await?.is_known() {
+            return Ok(());
+        }
+
+        // With the earliest time, the entry neither replaces a client's nor delays a takeover.
+        let entry = Entry { time: 0, is_open: false, tag };
+        self.write_heartbeat(WatermarkKind::Store, name, entry).await
+    }
+
     /// Reads what the store knows of this client's URL, unless that is known to be recorded.
     async fn read_unrecorded_url(
         self,

@@ -178,6 +178,10 @@ impl WatermarkStore for Aliased {
         self.inner.watermark_address()
     }
 
+    fn check_only_table(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+        self.inner.check_only_table(deadline)
+    }
+
     fn other_spellings(&self) -> &[String] {
         self.inner.other_spellings()
     }

@@ -45,6 +45,8 @@ pub(crate) mod source;
 mod standing;
 mod transfer;
 
+#[doc(hidden)]
+pub use self::change::holds_evidence;
 pub use self::change::{declare, declare_replacing};
 pub use self::concern::Concern;
 pub use self::evidence::Evidence;

@@ -143,3 +143,18 @@ async fn s35_only_a_url_that_has_led_to_the_server_in_use_can_take_over() {
     other.switch_to(2);
     assert_eq!(command(&other).await.unwrap(), 3);
 }
+
+#[tokio::test(start_paused = true)]
+async fn s35_a_copy_is_refused_before_the_first_reservation() {
+    let databases = databases().await;
+    let copy = databases.through(OTHER_URL, 2);
+    assert_other_server(command(&copy).await);
+    assert_other_server(Client::from_handle(copy.handle()).await);
+
+    // No client has used the recorded server, so a restart causes no wait.
+    databases.switch_to(3);
+    let began = Instant::now();
+    assert_eq!(command(&databases).await.unwrap(), 1);
+    assert!(began.elapsed() < SECOND);
+    assert_other_server(command(&copy).await);
+}

@@ -135,16 +135,10 @@ impl Args {
             None => self.tables(context, &settings, &request)?,
         };
         #[cfg(feature = "sql")]
-        if let Some(table) = table {
-            // If the store's clients already use another database, refuse to create the table in
-            // this one, unless the operator has asked for a replacement.
-            if !self.dry_run && !request.is_replacement {
-                let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
-                protection::identify(&connection)?;
-                table.check_allowed(&connection)?;
-            }
-            table.create(context.printer, self.dry_run)?;
-        }
+        let request = match table {
+            Some(table) => self.prepare_table(context, &settings, request, &found, table)?,
+            None => request,
+        };
 
         let next_step = if request.is_empty() {
             found.next_step
@@ -157,6 +151,34 @@ impl Args {
             step.print(context);
         }
         Ok(())
+    }
+
+    /// Finds or creates the table of a SQL watermark store, and returns `request` with that table.
+    #[cfg(feature = "sql")]
+    fn prepare_table(
+        &self,
+        context: &Context,
+        settings: &Settings,
+        mut request: Request,
+        found: &Found,
+        mut table: watermarks::Table,
+    ) -> anyhow::Result<Request> {
+        // A replacement is not bound to the table that the store's clients use now.
+        let has_store = found.was_initialized || !self.dry_run;
+        if has_store && !request.is_replacement {
+            let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
+            protection::identify(&connection)?;
+            if !self.dry_run {
+                table.check_allowed(&connection)?;
+            }
+            table.find_for_store(&connection)?;
+        } else {
+            table.find_for_role()?;
+        }
+
+        table.create(context.printer, self.dry_run)?;
+        request.independent = Some(table.into_watermark_store());
+        Ok(request)
     }
 
     /// Applies or previews a request that concerns the protection.

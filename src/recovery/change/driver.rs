@@ -70,6 +70,26 @@ pub async fn check_change(
     Ok(())
 }
 
+/// Returns whether `candidate` has the tag of the declared watermark store or, if the store
+/// declares none, any watermark of the store. Changes nothing.
+#[boxed]
+pub async fn holds_evidence(
+    catalog: &Catalog,
+    candidate: Arc<dyn WatermarkStore>,
+) -> Result<bool, Error> {
+    let declarations = catalog.with_journal(Journal::read_declarations).await?;
+    let declared = declarations.current().unwrap_or_default().choice;
+    let catalog = with_independent(catalog, Some(candidate));
+    if declared.is_independent() {
+        return Ok(catalog.read_entry(Kind::Registered, &name_of(declared.tag())).await?.is_some());
+    }
+
+    let locations = catalog.store.locations();
+    let Some(store) = locations.independent_store() else { return Ok(false) };
+    let scope = catalog.retry(&|until| Box::pin(locations.identity(until))).await?.scope;
+    Ok(!catalog.retry(&|until| store.list_watermarks(&scope, until)).await?.is_empty())
+}
+
 /// Plans a change without writing anything, and returns its steps and a driver to take them.
 ///
 /// `catalog` has the new settings. `old` has the former watermark store instead, if one is given,
@@ -99,6 +119,15 @@ async fn prepare(
     // Find out whether the new and the former database are the watermark store that is required
     // now.
     recorded.new = examine(catalog, recorded.required(), run_id).await?;
+
+    // A table without the tag counts as emptied only if the clients cannot be using another (S35).
+    let seems_emptied = recorded.new.is_some_and(|new| new.has_url && !new.has_tag);
+    if seems_emptied
+        && matches!(former, Former::Kept)
+        && let Some(store) = catalog.store.locations().independent_store()
+    {
+        catalog.retry(&|until| store.check_only_table(until)).await?;
+    }
 
     let former = match former {
         Former::Given(_) => {
@@ -251,6 +280,10 @@ impl Driver {
             }
             ChangeStep::Spread => {
                 new.with_journal(|journal| journal.spread_declaration(entry)).await?;
+                // A crash may have lost the entry of `Register`, and earlier releases wrote none.
+                if entry.choice.is_independent() {
+                    new.with_journal(|journal| journal.record_first_server(&entry.choice)).await?;
+                }
             }
             ChangeStep::AwaitClients => self.await_clients().await?,
             ChangeStep::Reconcile => reconcile_into(&mut self.reconciled, new, on_progress).await?,
@@ -280,7 +313,7 @@ impl Driver {
         // The tag alone would also admit a copy whose URL differs only in its parameters.
         let url = self.new.with_journal(|journal| journal.read_url(&choice)).await?;
         self.new.with_journal(|journal| journal.write_url(&url)).await?;
-        Ok(())
+        self.new.with_journal(|journal| journal.record_first_server(&choice)).await
     }
 
     async fn record_nodes(&self) -> Result<(), Error> {

@@ -11,7 +11,7 @@ mod tests;
 
 use std::sync::Arc;
 
-pub use self::driver::{change_protection, check_change};
+pub use self::driver::{change_protection, check_change, holds_evidence};
 pub use self::plan::Former;
 use crate::catalog::Catalog;
 use crate::error::Error;

@@ -75,7 +75,7 @@ pub(super) enum ChangeStep {
     StopIfRestored,
     /// Fails if that heartbeat is lost.
     CheckNotRestored,
-    /// Gives the new watermark store its tag.
+    /// Gives the new watermark store its tag, and records its URL and its server.
     Register(Choice),
     /// Suspends the declaration, and waits until no client reserves.
     Suspend(Side),

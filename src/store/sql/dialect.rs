@@ -50,6 +50,16 @@ const MYSQL_STATE: &str = "SELECT CONCAT(MAX(table_schema), CONCAT_WS('/', '', @
     FROM information_schema.tables \
     WHERE table_schema = DATABASE() AND table_name = 'lseq_watermarks'";
 
+/// Returns each schema with a watermark table that the session neither uses nor would create. The
+/// first column is the schema in which it creates tables, or null if that is `public`. Every role
+/// can read these catalogs, even for a schema that it may not use.
+pub(super) const POSTGRES_OTHER_SCHEMAS: &str = "SELECT \
+    convert_to(NULLIF(current_schema(), 'public'), 'UTF8'), quote_ident(nspname) \
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
+    WHERE relname = 'lseq_watermarks' AND relkind IN ('r', 'p') AND relpersistence <> 't' \
+    AND c.oid IS DISTINCT FROM to_regclass('lseq_watermarks')::oid \
+    AND nspname IS DISTINCT FROM current_schema() ORDER BY nspname";
+
 /// A statement for requests that need only the server's state.
 pub(super) const NO_OPERATION: &str = "SELECT NULL, ''";
 

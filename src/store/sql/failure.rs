@@ -90,7 +90,8 @@ fn check_sees_warnings(max_level: LevelFilter) -> Result<(), StoreError> {
 
 pub(super) fn missing() -> StoreError {
     refused("the watermark store has no table `lseq_watermarks`").with_hint(format!(
-        "check the database in its URL. A new table holds no evidence; to create it, run {}",
+        "check that its URL has the same database and user as that of the other clients. A new \
+         table holds no evidence; to create it, run {}",
         Suggestion::Init
     ))
 }

@@ -10,6 +10,7 @@ pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
 mod reads;
+mod schemas;
 pub(crate) mod server_url;
 #[cfg(feature = "postgres")]
 mod warning;
@@ -25,6 +26,8 @@ use self::connection::Row;
 use self::dialect::{BATCH, Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
 use self::reads::Reads;
+#[doc(hidden)]
+pub use self::schemas::OtherSchemas;
 use self::server_url::ServerUrl;
 use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
@@ -148,9 +151,20 @@ impl SqlWatermarks {
     ///
     /// # Errors
     ///
-    /// Fails like [`has_table`](Self::has_table), or if the user may not create the table.
+    /// Fails like [`has_table`](Self::has_table), or if the user may not create the table. In
+    /// PostgreSQL, it also fails if another schema has the table, unless the URL sets the search
+    /// path or the role has a schema of its own.
     pub async fn create_table(&self, deadline: Instant) -> Result<(), StoreError> {
         self.expects_rows.store(false, Relaxed);
+        // `IF NOT EXISTS` looks only at the first schema of the search path.
+        if self.has_table(deadline).await? {
+            return Ok(());
+        }
+        let others = self.other_schemas(deadline).await?;
+        if !others.role_has_own {
+            others.check_none()?;
+        }
+
         let created = self.request(self.create_statement(), deadline).await;
 
         // In PostgreSQL, one of two concurrent statements fails despite `IF NOT EXISTS`.
@@ -296,6 +310,10 @@ impl WatermarkStore for SqlWatermarks {
             let page = self.run(&self.dialect.page(scope, after), deadline).await?;
             page.iter().map(named_watermark).collect()
         })
+    }
+
+    fn check_only_table(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+        Box::pin(async move { self.other_schemas(deadline).await?.check_none() })
     }
 
     fn claims(&self) -> Option<&dyn Claims> {

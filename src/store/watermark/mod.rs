@@ -158,6 +158,13 @@ pub trait WatermarkStore: Send + Sync {
         &[]
     }
 
+    /// Fails if the same address can lead other users to another table.
+    #[doc(hidden)]
+    fn check_only_table(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+        let _ = deadline;
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Identifies the server that has responded last. A replica or a copy has another number, and
     /// a restart or a restore may change it.
     #[doc(hidden)]

@@ -97,6 +97,11 @@ impl World {
         let catalog = Catalog::new(&world.process(release, 0, ORIGINAL));
         declare(&catalog, Declaration::Independent).await.unwrap();
 
+        if release == Release::Current {
+            let copy = Catalog::new(&world.process(release, 0, COPY));
+            assert_other_server(admin::check_admission(&copy).await);
+        }
+
         let pooled = world.process(release, 0, POOLER);
         let strict = Definition::builder().strict(true).build().unwrap();
         Catalog::new(&pooled).create("invoices", strict).await.unwrap();

@@ -11,6 +11,7 @@ const TENANT_SEPARATORS: [char; 4] = ['.', '@', '|', '#'];
 /// The settings in PostgreSQL's `options` that select a table, or a server behind a proxy.
 const ROUTING_OPTIONS: [&str; 5] = ["search_path", "cluster", "endpoint", "project", "reference"];
 
+#[derive(Clone)]
 pub(super) struct Endpoint {
     dialect: Dialect,
     /// A name, an IP address or the path for a socket. Empty for PostgreSQL's default socket.
@@ -21,7 +22,7 @@ pub(super) struct Endpoint {
     pub(super) user: String,
     /// Empty if a MySQL URL names none.
     pub(super) database: String,
-    routing_options: Vec<String>,
+    pub(super) routing_options: Vec<String>,
 }
 
 impl Endpoint {

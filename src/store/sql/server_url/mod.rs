@@ -38,6 +38,7 @@ type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 pub struct InvalidUrl(String);
 
 /// The checked settings of a URL, completed from the environment.
+#[derive(Clone)]
 pub struct ServerUrl {
     pub(super) dialect: Dialect,
     /// The URL without its user and its parameters.
@@ -78,6 +79,23 @@ impl ServerUrl {
     /// Returns whether the URL selects a database. Only PostgreSQL has a default.
     pub fn has_database(&self) -> bool {
         !self.endpoint.database.is_empty()
+    }
+
+    /// Returns whether the schema is left to the search path of the PostgreSQL role.
+    pub(super) fn leaves_schema_to_role(&self) -> bool {
+        let mut options = self.endpoint.routing_options.iter();
+        self.dialect == Dialect::Postgres && !options.any(|it| it.starts_with("search_path="))
+    }
+
+    /// Returns this PostgreSQL URL with `schema`, a SQL identifier, as its search path.
+    pub(super) fn in_schema(&self, schema: &str) -> Self {
+        let setting = format!("search_path={}", schema.replace('\\', r"\\").replace(' ', r"\ "));
+
+        let mut url = self.clone();
+        url.parameters.add("options", format!("-c{setting}"));
+        url.endpoint.routing_options.push(setting.replace(r"\ ", ""));
+        url.address = url.endpoint.identity();
+        url
     }
 
     /// Returns the path of the server's Unix socket, if the URL selects one.
@@ -134,6 +152,7 @@ impl ServerUrl {
     fn prepare_connection(&self) -> Result<Url, InvalidUrl> {
         self.warn_about_ignored_parameters();
         self.tls.check_files()?;
+        self.warn_about_other_certificates();
 
         let mut url = Url::parse("sql:///").expect("the URL is valid");
         url.query_pairs_mut()
@@ -142,12 +161,17 @@ impl ServerUrl {
         Ok(url)
     }
 
-    /// Warns once in each process, although a migration opens its source several times.
-    fn warn_about_ignored_parameters(&self) {
-        static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    fn warn_about_other_certificates(&self) {
+        if let Some(warning) = &self.tls.warning
+            && is_first_warning(&self.address)
+        {
+            tracing::warn!(target: "lamport_seq::tls", host = self.endpoint.host, "{warning}");
+        }
+    }
 
+    fn warn_about_ignored_parameters(&self) {
         for (name, _) in &self.parameters.unknown {
-            if lock(&REPORTED).insert(name.clone()) {
+            if is_first_warning(name) {
                 tracing::warn!(
                     target: "lamport_seq::compatibility",
                     "the parameter `{name}` of the SQL URL has no effect, and can be removed"
@@ -155,6 +179,12 @@ impl ServerUrl {
             }
         }
     }
+}
+
+/// Allows one warning about `subject` in each process, however many connections it opens.
+fn is_first_warning(subject: &str) -> bool {
+    static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    lock(&REPORTED).insert(subject.to_owned())
 }
 
 fn invalid(why: impl std::fmt::Display) -> InvalidUrl {

@@ -63,7 +63,7 @@ const RESTRICTIONS: &[&str] = &[
 const CANNOT_ENFORCE: &str = "remove it, or connect through a proxy that enforces it";
 
 /// The parameters of a URL, in their order.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Parameters {
     /// Those that take effect, under their [standard names](standard_name).
     applied: Vec<(String, String)>,
@@ -84,6 +84,10 @@ impl Parameters {
             }
         }
         Ok(sorted)
+    }
+
+    pub(super) fn add(&mut self, name: &'static str, value: String) {
+        self.applied.push((name.to_owned(), value));
     }
 
     /// Returns the last value of a parameter, unless that is empty.

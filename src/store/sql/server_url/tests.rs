@@ -213,3 +213,23 @@ proptest! {
         prop_assert!(!shown.contains("secret"), "{shown}");
     }
 }
+
+#[test]
+fn private_ca_causes_a_warning_unless_the_host_name_is_verified() {
+    for (url, warns) in [
+        ("postgres://db1/shop?sslrootcert=ca.pem", true),
+        ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=require", true),
+        ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=verify-full", false),
+        ("postgres://db1/shop?sslrootcert=system", false),
+        ("postgres://db1/shop?sslmode=require", false),
+        ("mysql://db1/shop?ssl-ca=ca.pem&ssl-mode=VERIFY_CA", true),
+        ("mysql://db1/shop?ssl-ca=ca.pem&ssl-mode=VERIFY_IDENTITY", false),
+    ] {
+        assert_eq!(parse(url).unwrap().tls.warning.is_some(), warns, "{url}");
+    }
+
+    let environment = |name: &str| (name == "PGSSLROOTCERT").then(|| "ca.pem".to_owned());
+    assert!(
+        ServerUrl::parse_in("postgres://db1/shop", &environment).unwrap().tls.warning.is_some()
+    );
+}

@@ -64,12 +64,15 @@ impl Mode {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct Tls {
     /// The driver's name for the mode.
     pub(super) mode: &'static str,
     /// Whether the CA file is given as `system`, which is not a path.
     #[cfg(feature = "postgres")]
     pub(super) trusts_only_system: bool,
+    /// Set if a CA is named, but any server with a publicly signed certificate would be accepted.
+    pub(super) warning: Option<String>,
     /// The description and the path of each file that a connection reads.
     files: Vec<(&'static str, String)>,
 }
@@ -109,10 +112,14 @@ impl Tls {
             }
         }
 
+        // The driver adds the CA to the system's roots, so only the host name excludes strangers.
+        let accepts_others = ca.is_some() && !matches!(mode, Mode::Disabled | Mode::VerifyFull);
+
         Ok(Self {
             mode: mode.name(url),
             #[cfg(feature = "postgres")]
             trusts_only_system,
+            warning: accepts_others.then(|| other_certificates_warning(url)),
             files,
         })
     }
@@ -126,6 +133,15 @@ impl Tls {
         }
         Ok(())
     }
+}
+
+fn other_certificates_warning(url: SqlUrl<'_>) -> String {
+    let parameter = if url.is_mysql() { "ssl-mode" } else { "sslmode" };
+    format!(
+        "a CA file is set for the SQL server, but a publicly signed certificate for any host is \
+         accepted too; to verify the host name, use `{parameter}={}` in the URL",
+        Mode::VerifyFull.name(url)
+    )
 }
 
 fn check_readable(path: &str) -> io::Result<()> {

@@ -6,6 +6,7 @@ mod copies;
 #[cfg(all(unix, feature = "serve"))]
 mod health;
 mod requests;
+mod schemas;
 #[cfg(unix)]
 mod urls;
 
