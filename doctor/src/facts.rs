@@ -63,6 +63,9 @@ pub(crate) struct Facts {
     /// The watermark directories, and the space on their volumes.
     pub(crate) volumes: Vec<(WatermarkOrigin, ReadResult<Space>)>,
     pub(crate) scans: Vec<ColumnScan>,
+    pub(crate) unscanned: Vec<UnscannedColumn>,
+    /// The IDs that clients reserve per day, for the sequences that may run out within a year.
+    pub(crate) daily_use: BTreeMap<SequenceName, ReadResult<f64>>,
     /// `None` unless the check was requested.
     pub(crate) spellings: Option<ReadResult<Spellings>>,
     /// Whether the operator says that the servers recover automatically.
@@ -85,6 +88,8 @@ impl Facts {
             reservation_failure: Ok(None),
             volumes: Vec::new(),
             scans: Vec::new(),
+            unscanned: Vec::new(),
+            daily_use: BTreeMap::new(),
             spellings: None,
             auto_recover: false,
             has_independent_store: false,
@@ -96,6 +101,13 @@ impl Facts {
     /// Returns whether every client claims its ranges in the watermark store.
     pub(crate) fn has_claims(&self) -> bool {
         self.declaration == Declaration::Independent
+    }
+
+    /// Returns when a sequence was created, as in [`Creation::at_us`].
+    pub(crate) fn created_us(&self, name: &SequenceName) -> i64 {
+        let mut creations = self.creations.iter().flatten();
+        let record = creations.find_map(|creations| creations.after.get(name.as_str()));
+        record.map_or(self.now_us, |record| record.at_us)
     }
 
     /// Returns the sorted names of the sequences outside this run's batch.
@@ -167,6 +179,15 @@ pub(crate) struct ColumnScan {
     pub(crate) sequence: SequenceName,
     pub(crate) column: Column,
     pub(crate) result: ReadResult<(ScanSummary, Counters)>,
+}
+
+/// A configured column whose rows were not read.
+#[derive(Clone, Debug)]
+pub(crate) struct UnscannedColumn {
+    pub(crate) sequence: SequenceName,
+    pub(crate) column: Column,
+    /// Why the cluster's schema would make a scan fail, if it would.
+    pub(crate) mismatch: ReadResult<Option<String>>,
 }
 
 /// The state of a sequence as read after scanning its column.

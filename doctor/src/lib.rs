@@ -38,5 +38,7 @@ pub use lamport_seq::__private::spelling;
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};
 pub use self::metrics::NO_ANSWER;
+#[doc(hidden)]
+pub use self::read::examine_configured;
 pub use self::read::{Options, before_use, examine, examine_with_data};
 pub use self::report::{Report, Usage, Verdict};

@@ -25,6 +25,9 @@ pub struct Report {
     pub nodes: Vec<String>,
     /// One line per completed scan, such as `shop.orders.id for orders: 9 rows, IDs from 1 to 9`.
     pub scans: Vec<String>,
+    /// The configured columns whose rows were not read.
+    #[doc(hidden)]
+    pub unscanned: Vec<String>,
     /// The findings, most severe first, excluding [accepted](Self::accept) ones.
     pub findings: Vec<Finding>,
     /// The findings that the operator has accepted.
@@ -90,6 +93,7 @@ impl Report {
             subject: subject(facts),
             nodes: nodes.collect(),
             scans: facts.scans.iter().filter_map(describe_scan).collect(),
+            unscanned: facts.unscanned.iter().map(|entry| entry.column.to_string()).collect(),
             findings,
             accepted: Vec::new(),
             fullest: fullest(facts, |usage| usage.used_ratio),

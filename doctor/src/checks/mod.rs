@@ -11,6 +11,7 @@
 
 mod columns;
 mod commit_log;
+pub(crate) mod exhaustion;
 mod forwarding;
 mod key_data;
 mod keyspace;
@@ -41,7 +42,7 @@ pub(crate) use self::settings::{READ as SETTINGS, TABLETS_MODE};
 use crate::facts::{Cluster, Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
 
-/// The rules for whoever changes the nodes or the replication.
+/// The rules by which the cluster's operator changes the nodes or the replication.
 const CLUSTER_GUIDE: &str = "docs/guides/operations.md#changing-the-cluster";
 
 /// The findings of a check; empty if it passed.
@@ -113,7 +114,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 53] = [
+pub(crate) const CHECKS: [Check; 54] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", losses::lost_writes),
@@ -137,7 +138,8 @@ pub(crate) const CHECKS: [Check; 53] = [
     outage("unborn-row", rows::unborn_row),
     outage("expiring-row", replicas::expiring_row),
     outage("future-write", rows::future_write),
-    outage("exhaustion", rows::exhaustion),
+    outage("exhaustion", exhaustion::exhaustion),
+    outage("column-names", columns::column_names),
     outage("narrow-column", columns::narrow_column),
     outage("too-small-to-skip", skipping::too_small_to_skip),
     outage("keys-refused", skipping::keys_refused),

@@ -1,4 +1,4 @@
-//! Checks sequence rows against their creation records, their bounds and the clock.
+//! Checks sequence rows against their creation records and the clock.
 //!
 //! A *creation record* is kept outside the row, and shows that the sequence was created. Names that
 //! end in `_us` are in microseconds. The [parent module](super) explains facts, drafts and levels.
@@ -21,12 +21,6 @@ use crate::format::{format_duration, join_sequences, verb};
 const CREATION_GRACE_US: i64 = 60_000_000;
 /// Write timestamps further ahead than this are not clock skew. Clients use the same limit.
 const MAX_SKEW_US: i64 = 60_000_000;
-const DAY: f64 = 86_400.0;
-/// Exhaustion within this many days is an outage; within a year, it is advice.
-const OUTAGE_DAYS: f64 = 90.0;
-const ADVICE_DAYS: f64 = 365.0;
-/// A column this full is reported at any rate, since a migrated sequence has no history to go by.
-const ADVICE_FULL_PERCENT: f64 = 80.0;
 
 /// A backup is out of date, so a restore must be followed by a recovery.
 const RESTORE: &str = "restore a backup by following docs/guides/recovery.md";
@@ -45,7 +39,7 @@ pub(super) fn active(rows: &[Listed]) -> impl Iterator<Item = (&Listed, &Row)> {
     rows.filter(|(_, row)| !row.retired)
 }
 
-fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason> {
+pub(super) fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason> {
     let creations = applicable(facts.creations.as_ref())?;
     Ok((facts.rows.as_ref()?, creations.as_ref()?))
 }
@@ -182,86 +176,4 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
         Some(Draft::new(problem, Fix::manual(fix)).sequences(&[name]))
     });
     Ok(found.collect())
-}
-
-/// Estimates the days until exhaustion at the average rate since creation.
-#[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
-fn days_left(row: &Row, age_us: i64) -> Option<f64> {
-    let definition = row.definition();
-    let left = definition.remaining(row.timestamp.value);
-    let used = definition.capacity().saturating_sub(left);
-    if left == 0 {
-        return Some(0.0);
-    }
-
-    // Average over at least a day: a new sequence's first blocks say little about its rate.
-    let age_days = (age_us as f64 / 1e6 / DAY).max(1.0);
-    let used_per_day = used as f64 / age_days;
-    (used > 0).then(|| left as f64 / used_per_day)
-}
-
-pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
-    let (rows, creations) = rows_and_records(facts)?;
-    let counters = active(rows).filter(|(_, row)| !row.is_per_key());
-    let found = counters.filter_map(|(Listed { name, .. }, row)| {
-        let created_us =
-            creations.after.get(name.as_str()).map_or(facts.now_us, |record| record.at_us);
-        nearly_exhausted(name, row, created_us, facts.now_us)
-    });
-    Ok(found.collect())
-}
-
-/// Reports a sequence that has run out of IDs or soon will. `created_us` is 0 if it is unknown.
-fn nearly_exhausted(name: &SequenceName, row: &Row, created_us: i64, now_us: i64) -> Option<Draft> {
-    let definition = row.definition();
-    let end = definition.end();
-    let remaining = definition.remaining(row.timestamp.value);
-    let full = definition.full_percent(remaining);
-
-    let days = days_left(row, now_us - created_us).unwrap_or(f64::INFINITY);
-    // Without a creation time, `days` is far too high. Test the worst case instead, in which the
-    // sequence is new (an age of 0) and has used all of its IDs so far in one day.
-    let may_run_out = created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
-
-    let shown = visible_name(name.as_str());
-    let problem = if remaining == 0 {
-        format!("{shown} is exhausted: it ends at {end}")
-    } else if days < ADVICE_DAYS {
-        format!("{shown} reaches its limit of {end} in {} at its average rate", in_days(days))
-    } else if full >= ADVICE_FULL_PERCENT {
-        let full = full.floor();
-        format!("the ID range of {shown} is {full}% full, with {remaining} left up to {end}")
-    } else if may_run_out {
-        let reason = format!(
-            "the creation time of {shown} is unknown, so its rate cannot be estimated; \
-             {remaining} IDs are left"
-        );
-        return Some(Draft::unreadable(&Unreadable::new(reason)).sequences(&[name]));
-    } else {
-        return None;
-    };
-
-    let has_time_left = days >= OUTAGE_DAYS;
-    Some(Draft::new(problem, extend_range(name, row)).sequences(&[name]).advice_if(has_time_left))
-}
-
-/// Returns the fix for a sequence that needs more IDs.
-fn extend_range(name: &SequenceName, row: &Row) -> Fix {
-    let definition = row.definition();
-    if matches!(definition.end(), i64::MAX | i64::MIN) {
-        return Fix::manual(
-            "the limit is the end of the bigint range: switch to a new sequence whose range \
-             does not overlap this one",
-        );
-    }
-
-    let is_ascending = definition.increment_by() > 0;
-    Fix::manual(format!(
-        "if the ID column can hold a wider range that no other source uses: {}",
-        Suggestion::Widen { name: name.as_str(), is_ascending }
-    ))
-}
-
-fn in_days(days: f64) -> String {
-    format_duration(Duration::from_secs_f64((days * DAY).clamp(1.0, ADVICE_DAYS * DAY)))
 }

@@ -1,13 +1,36 @@
 //! Scans the application columns that store IDs.
 
+use std::error::Error as _;
+
 use lamport_seq::recovery::{KeyAdvance, KeyValues};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scan::{Column, ScanProgress, ScanSummary, scan, scan_keys};
-use lamport_seq::store::{Row, Store as _, StoreError};
+use lamport_seq::store::{Row, Store as _, StoreError, StoreErrorKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 
 use super::{Options, any_node, unreadable};
-use crate::facts::{Counters, ReadResult, Unreadable};
+use crate::facts::{Counters, ReadResult, Unreadable, UnscannedColumn};
+
+/// Compares a column with the cluster's schema, without reading its table.
+pub(super) async fn look_up(
+    store: &StoreHandle,
+    (sequence, column): (SequenceName, Column),
+    options: Options,
+) -> UnscannedColumn {
+    let Some(store) = store.downcast::<CqlStore>() else {
+        return UnscannedColumn { sequence, column, mismatch: Ok(None) };
+    };
+
+    let mismatch = match column.check(store.session(), options.scan).await {
+        Ok(()) => Ok(None),
+        // A refusal by the server has a source, and says nothing about the schema.
+        Err(error) if error.kind() == StoreErrorKind::Refused && error.source().is_none() => {
+            Ok(Some(error.to_string()))
+        }
+        Err(error) => Err(Unreadable::because(&format!("cannot look up {column}"), &error)),
+    };
+    UnscannedColumn { sequence, column, mismatch }
+}
 
 /// Scans `column`, and returns the result with the state of its sequence.
 pub(super) async fn read(

@@ -286,7 +286,11 @@ fn is_missing(source: &Source, error: &StoreError) -> bool {
 }
 
 /// Describes a failed read, and suggests how to add a missing table or grant.
-fn unreadable_source(store: &StoreHandle, source: &Source, error: &StoreError) -> Unreadable {
+pub(super) fn unreadable_source(
+    store: &StoreHandle,
+    source: &Source,
+    error: &StoreError,
+) -> Unreadable {
     let table = match source {
         Source::Records => Some("reservations"),
         Source::Watermark(origin) if origin.kind == WatermarkKind::Store => Some("watermarks"),

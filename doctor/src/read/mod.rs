@@ -1,5 +1,6 @@
 //! Gathers the input of the checks. A failed read does not abort the other reads.
 
+mod daily_use;
 mod data;
 mod evidence;
 mod file;
@@ -16,6 +17,7 @@ mod tablets;
 mod unrecorded;
 mod volumes;
 
+use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
@@ -131,16 +133,23 @@ pub fn examine_with_data(
     columns: Vec<(SequenceName, Column)>,
     mut on_progress: impl FnMut(ScanProgress<'_>) + Send,
 ) -> impl Future<Output = Result<Report, Error>> + Send {
-    Box::pin(async move { read_and_check(store, options, columns, &mut on_progress).await })
+    Box::pin(async move {
+        examine_configured(store, options, columns, BTreeSet::new(), &mut on_progress).await
+    })
 }
 
-/// Collects the facts about `store`, scans the given ID `columns`, and runs all checks on the
-/// result.
+/// Like [`examine_with_data()`], but also checks the names of the `configured` columns that are not
+/// among the `columns` to scan.
+///
+/// # Errors
+///
+/// Fails for the same reasons as [`examine()`].
 #[boxed]
-async fn read_and_check(
+pub async fn examine_configured(
     store: &StoreHandle,
     options: Options,
     columns: Vec<(SequenceName, Column)>,
+    configured: BTreeSet<(SequenceName, Column)>,
     on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
 ) -> Result<Report, Error> {
     let mut facts = if let Some(cluster) = store.downcast::<CqlStore>() {
@@ -162,11 +171,17 @@ async fn read_and_check(
         facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
     }
 
+    facts.daily_use = daily_use::read(store, &facts, options).await;
     facts.volumes = volumes::read(store, options).await;
     facts.auto_recover = options.auto_recover;
     facts.has_independent_store =
         store.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent);
 
+    for entry in configured {
+        if !columns.contains(&entry) {
+            facts.unscanned.push(data::look_up(store, entry, options).await);
+        }
+    }
     for (sequence, column) in columns {
         let result = data::read(store, &sequence, &column, options, on_progress).await;
         facts.scans.push(ColumnScan { sequence, column, result });

@@ -24,41 +24,56 @@ const LASTING_RISKS: [&str; 13] = [
     "vnode-topology",
 ];
 
-/// Says how to accept the lasting risks that make `report` fail, if there are any.
-pub(super) fn instructions(report: &Report, fail_on: Level) -> Option<String> {
-    let fails = |id: &&str| {
-        report.findings.iter().any(|finding| finding.id == *id && finding.level <= fail_on)
-    };
-    let risks: Vec<_> = LASTING_RISKS.into_iter().filter(fails).collect();
-
-    (!risks.is_empty()).then(|| {
-        format!(
-            "to accept the risks that you cannot remove, pass `--accept {}`, or set \
-             `accept = {risks:?}` under [doctor] in the configuration file",
-            risks.join(",")
-        )
-    })
+/// The IDs of the accepted findings.
+pub(super) struct Accepted {
+    in_flags: Vec<String>,
+    in_file: Vec<String>,
 }
 
-/// Returns the accepted finding IDs. Rejects unknown IDs so that typos are noticed.
-pub(super) fn all(from_flags: &[String], context: &Context) -> Result<Vec<String>, Failure> {
-    let mut accepted = from_flags.to_vec();
-    for Setting { line, name, values } in &context.tables()?.doctor {
-        if name != "accept" {
-            let message = format!("configuration file, {line}: unknown key `{name}` in [doctor]");
-            return Err(
-                Failure::usage(message).hint("the only valid key is accept = [\"ID\", ...]")
-            );
+impl Accepted {
+    /// Adds the IDs in the configuration file. Rejects unknown IDs so that typos are noticed.
+    pub(super) fn read(in_flags: &[String], context: &Context) -> Result<Self, Failure> {
+        let mut in_file = Vec::new();
+        for Setting { line, name, values } in &context.tables()?.doctor {
+            if name != "accept" {
+                let message =
+                    format!("configuration file, {line}: unknown key `{name}` in [doctor]");
+                return Err(
+                    Failure::usage(message).hint("the only valid key is accept = [\"ID\", ...]")
+                );
+            }
+            in_file.extend(values.iter().cloned());
         }
-        accepted.extend(values.iter().cloned());
+
+        let mut all = in_flags.iter().chain(&in_file);
+        if let Some(unknown) = all.find(|accepted| ids().all(|id| id != *accepted)) {
+            let known: Vec<_> = ids().collect();
+            return Err(Failure::usage(format!("cannot accept unknown check `{unknown}`"))
+                .hint(format!("valid checks: {}", known.join(", "))));
+        }
+        Ok(Self { in_flags: in_flags.to_vec(), in_file })
     }
 
-    match accepted.iter().find(|accepted| ids().all(|id| id != *accepted)) {
-        None => Ok(accepted),
-        Some(unknown) => {
-            let known: Vec<_> = ids().collect();
-            Err(Failure::usage(format!("cannot accept unknown check `{unknown}`"))
-                .hint(format!("valid checks: {}", known.join(", "))))
+    pub(super) fn all(&self) -> Vec<&String> {
+        self.in_flags.iter().chain(&self.in_file).collect()
+    }
+
+    /// Says how to accept the lasting risks that make `report` fail, if there are any.
+    pub(super) fn instructions(&self, report: &Report, fail_on: Level) -> Option<String> {
+        let fails = |id: &&str| {
+            report.findings.iter().any(|finding| finding.id == *id && finding.level <= fail_on)
+        };
+        let risks: Vec<_> = LASTING_RISKS.into_iter().filter(fails).map(str::to_owned).collect();
+        if risks.is_empty() {
+            return None;
         }
+
+        // The user replaces the flag or the line, so each must keep its entries.
+        let flag = [self.in_flags.as_slice(), &risks].concat().join(",");
+        let line = [self.in_file.as_slice(), &risks].concat();
+        Some(format!(
+            "to accept the risks that you cannot remove, pass `--accept {flag}`, or set \
+             `accept = {line:?}` under [doctor] in the configuration file"
+        ))
     }
 }

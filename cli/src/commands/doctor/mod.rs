@@ -8,9 +8,10 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use clap::ValueEnum;
-use lamport_seq_doctor::{Level, NO_ANSWER, Options, Report, examine_with_data};
+use lamport_seq_doctor::{Level, NO_ANSWER, Options, Report, examine_configured};
 use serde_json::json;
 
+use self::accept::Accepted;
 use super::Context;
 use crate::connection::Connection;
 use crate::exit::Exit;
@@ -91,7 +92,7 @@ impl Args {
     /// Examines the store, prints the report, and writes the metrics file if one was requested. The
     /// exit code shows whether the store passed.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let accepted = accept::all(&self.accept, context)?;
+        let accepted = Accepted::read(&self.accept, context)?;
         let (connection, mut report) = match self.examine(context) {
             Ok(examined) => examined,
             Err(error) => {
@@ -104,10 +105,10 @@ impl Args {
             }
         };
 
-        report.accept(&accepted);
+        report.accept(&accepted.all());
         text::add_store_options(&mut report, context);
         let printed = print(&report, &connection, context);
-        if let Some(instructions) = accept::instructions(&report, self.fail_on.into()) {
+        if let Some(instructions) = accepted.instructions(&report, self.fail_on.into()) {
             context.printer.note(&instructions);
         }
 
@@ -120,6 +121,7 @@ impl Args {
 
     fn examine(&self, context: &Context) -> anyhow::Result<(Connection, Report)> {
         let columns = self.scan.columns(context)?.into_iter().collect();
+        let configured = context.tables()?.columns.iter().cloned().collect();
         let connection = context.connect_existing()?;
 
         let options =
@@ -128,9 +130,10 @@ impl Args {
         let options = if self.key_spellings { options.key_spellings() } else { options };
         let options = options.auto_recover(self.auto_recover || context.tables()?.auto_recover());
 
-        let progress = progress_bar(context.printer);
-        let report =
-            connection.wait(examine_with_data(&connection.store, options, columns, progress))?;
+        let mut progress = progress_bar(context.printer);
+        let examine =
+            examine_configured(&connection.store, options, columns, configured, &mut progress);
+        let report = connection.wait(examine)?;
         Ok((connection, report))
     }
 
@@ -141,6 +144,9 @@ impl Args {
 
 fn print(report: &Report, connection: &Connection, context: &Context) -> Result<(), OutputError> {
     if context.printer.is_json() {
+        if let Some(line) = text::not_scanned(report) {
+            context.printer.note(&line);
+        }
         let lines = report.findings.iter().map(|finding| json!(finding));
         return Printer::objects(lines.chain([json!(report.verdict())]));
     }

@@ -33,9 +33,24 @@ pub(super) fn render(report: &Report, quiet: bool, verbose: bool) -> String {
     }
 
     if !quiet {
+        lines.extend(not_scanned(report));
         lines.push(report.verdict().to_string());
     }
     lines.join("\n")
+}
+
+/// Says which configured columns the verdict does not cover.
+pub(super) fn not_scanned(report: &Report) -> Option<String> {
+    if report.unscanned.is_empty() {
+        return None;
+    }
+
+    let advice = if report.nodes.is_empty() {
+        "a scan needs a store in the same cluster"
+    } else {
+        "add --scan to check that new IDs cannot overwrite them"
+    };
+    Some(format!("the rows of {} were not read; {advice}", report.unscanned.join(", ")))
 }
 
 /// Groups identical findings, since one failed read can block several checks.

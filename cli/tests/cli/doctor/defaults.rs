@@ -22,6 +22,9 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
     let strict = env.run(&["doctor", "--fail-on=advice"]);
     let (_, instructions) = strict.split_once("cannot remove, pass `--accept ").unwrap();
     assert_contains!(instructions, "accept = [", r#""paxos-v1""#);
+    env.write("lseq.toml", "doctor.accept = ['clocks']");
+    let added = env.run(&["doctor", "--fail-on=advice", "--config=lseq.toml", "--accept=moved"]);
+    assert_contains!(added, "`--accept moved,", r#"`accept = ["clocks", ""#);
     assert_contains!(env.read("lseq.prom"), r#"{id="commitlog-periodic",level="danger"} 1"#);
     assert_contains!(
         env.run(&["init"]),

@@ -8,7 +8,9 @@ use crate::env::{TestEnv, closed_pipe, exists, full_disk};
 fn nearly_full() -> TestEnv {
     let env = TestEnv::embedded();
     env.ok(&["create", "orders", "--max", "100"]);
-    env.ok(&["alloc", "orders", "--count", "60", "--range"]);
+    for _ in 0..2 {
+        env.ok(&["alloc", "orders", "--count", "30", "--range"]);
+    }
     env
 }
 
@@ -35,18 +37,18 @@ fn finding_exits_with_1() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence, protection off
-    outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
+    outage  exhaustion: orders reaches its limit of 100 in 32 h at its average rate
             if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
     1 outage; all 7 checks ran
     --- exit 1
     ");
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
-    outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
+    outage  exhaustion: orders reaches its limit of 100 in 32 h at its average rate
             if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
     --- exit 1
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"
-    {"level":"outage","id":"exhaustion","nodes":[],"sequences":["orders"],"problem":"orders reaches its limit of 100 in 16 h at its average rate","how":"if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`","mend":[],"remove":[]}
+    {"level":"outage","id":"exhaustion","nodes":[],"sequences":["orders"],"problem":"orders reaches its limit of 100 in 32 h at its average rate","how":"if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`","mend":[],"remove":[]}
     {"verdict":"outage","danger":0,"outage":1,"unseen":0,"advice":0,"accepted":[],"checks":7}
     --- exit 1
     "#);

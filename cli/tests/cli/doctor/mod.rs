@@ -2,8 +2,10 @@
 
 mod advice;
 mod cassandra_6;
+mod columns;
 mod creation_records;
 mod defaults;
+mod exhaustion;
 mod file;
 mod fixes;
 mod live;

@@ -2,7 +2,12 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
+use scylla::client::session::Session;
+
+use super::{Reader, ScanOptions};
+use crate::store::StoreFuture;
 use crate::store::cql::tables::quoted;
 
 /// A column of an application table, written as `KEYSPACE.TABLE.COLUMN`.
@@ -54,6 +59,13 @@ impl Column {
     /// Returns the keyspace-qualified table name for use in CQL.
     pub fn table(&self) -> String {
         format!("{}.{}", quoted(&self.keyspace), quoted(&self.table))
+    }
+
+    /// Fails if the cluster's schema would make a scan fail. Reads no row of the table.
+    #[doc(hidden)]
+    pub fn check(&self, session: &Arc<Session>, options: ScanOptions) -> StoreFuture<'_, ()> {
+        let reader = Reader::new(session.clone(), self, options);
+        Box::pin(async move { reader.await.map(drop) })
     }
 }
 
