@@ -30,7 +30,7 @@ pub const KEYS: [&str; 14] = [
     "source_password_file",
 ];
 
-/// The tables of the configuration file, which only the command reads.
+/// The tables of the configuration file. The library reads only `[columns]`.
 const TABLES: [&str; 3] = ["serve", "doctor", "columns"];
 
 const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
@@ -167,8 +167,7 @@ pub fn parse(text: &str) -> Result<BTreeMap<&'static str, String>, (usize, Strin
         let given = key.get_ref().as_ref();
         let is_given = |name: &&str| name.eq_ignore_ascii_case(given);
 
-        // Only the `lseq` command reads tables such as `[serve]`, so their contents are ignored
-        // here.
+        // The contents of tables such as `[serve]` are parsed by the code that uses them.
         if let Some(name) = TABLES.into_iter().find(is_given) {
             if matches!(value.get_ref(), DeValue::Table(_)) {
                 continue;
