@@ -50,7 +50,11 @@ impl Plan {
         // a daily backup.
         let records = self.evidence.record.as_slice();
         let crash_margin = margin_for(records, definition);
-        let is_new = self.evidence.has_no_history() && !self.is_in_doubt;
+        // An unused row may be a restored one, whose clients still buffer IDs far beyond the data.
+        // Only a strict sequence, which has no buffers, can then do with the margin of a new one.
+        let is_unused_strict =
+            options.is_named && definition.is_strict() && self.is_unused_behind_table();
+        let is_new = (self.evidence.has_no_history() || is_unused_strict) && !self.is_in_doubt;
         let ideal_margin = if self.may_lack_ids(options) && !is_new {
             largest_block(records, definition).saturating_mul(DAILY_BLOCKS).max(DAILY_IDS)
         } else {

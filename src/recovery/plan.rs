@@ -155,6 +155,31 @@ impl Plan {
             || (has_lost_keys && (row.is_some() || !has_key_values))
     }
 
+    /// Returns whether the application's data has IDs, although all other sources agree that the
+    /// sequence has issued none.
+    pub(super) fn is_unused_behind_table(&self) -> bool {
+        let evidence = &self.evidence;
+        let decisions = evidence.decisions();
+        let is_intact = evidence.row.is_some_and(|row| row.matches_creation(evidence.creation));
+        let is_stopped = evidence.is_dropped()
+            || evidence.is_awaiting_recovery()
+            || decisions.show_loss()
+            || decisions.show_restore();
+        if is_stopped || !(is_intact || evidence.has_no_history()) {
+            return false;
+        }
+
+        if evidence.is_per_key {
+            return evidence.columns.iter().any(|column| column.furthest.is_some())
+                && self.keys.as_ref().is_some_and(|keys| keys.missing == keys.total)
+                && evidence.key_watermarks.iter().all(|(_, count)| *count == 0)
+                && !evidence.has_saved_keys;
+        }
+        evidence.row.is_none_or(|row| row.timestamp.value == row.definition().initial_value())
+            && evidence.contradictions().next().is_some()
+            && evidence.contradictions().all(|seen| matches!(seen.source, Source::Data(_)))
+    }
+
     /// Returns whether the row or a key has to move.
     pub(super) fn is_behind(&self) -> bool {
         self.is_in_doubt

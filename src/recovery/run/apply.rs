@@ -19,7 +19,8 @@ use crate::store::{NoticeKind, StoreErrorKind};
 impl<I: Input> Recovery<I> {
     /// Carries out the plans, and waits until running servers have had time to react and the
     /// changes are on disk. Fails if any plan is blocked or fails.
-    pub(super) async fn apply(&mut self) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub async fn apply(&mut self) -> Result<(), Error> {
         let began = Instant::now();
         if self.is_unanswered {
             // The operator has yet to say whether the evidence is complete, so block the plans that

@@ -75,7 +75,9 @@ impl<I: Input> Recovery<I> {
                 Incomplete => true,
                 Unstated => is_bypassed || candidate.may_be_incomplete(),
             };
-            let is_affected = self.has_new_loss || candidate.plan().is_ok_and(has_lost_parent);
+            let may_have_lost_keys =
+                candidate.plan().is_ok_and(has_lost_parent) && !candidate.continues_table();
+            let is_affected = self.has_new_loss || may_have_lost_keys;
             candidate.options.is_in_doubt || (is_affected && may_lack_evidence)
         };
         self.candidates.iter().map(is_in_doubt).collect()
@@ -124,7 +126,7 @@ impl<I: Input> Recovery<I> {
         let is_listed = candidate.options.saved.iter().any(|saved| !saved.is_dropped);
         let is_missing = candidate.plan().is_ok_and(|plan| plan.evidence.row.is_none());
         let is_loss = candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing);
-        (is_loss && !self.margins.is_unfinished(&candidate.name))
+        (is_loss && !candidate.continues_table() && !self.margins.is_unfinished(&candidate.name))
             || self.margins.shows_restore(&candidate.name)
             || candidate.plan().is_ok_and(|plan| plan.evidence.decisions().show_loss())
     }

@@ -39,8 +39,8 @@ enum Asked {
 
 impl<I: Input> Recovery<I> {
     /// Gathers the evidence for the selected sequences and for those that an earlier run has left
-    /// unfinished. Also examines all others if that shows lost writes, or if the operator says that
-    /// the evidence is incomplete.
+    /// unfinished. Also examines all others if that shows or suggests lost writes, or if the
+    /// operator says that the evidence is incomplete.
     pub(super) async fn gather(&mut self, servers: Servers) -> Result<(), Error> {
         let mut inventory = self.catalog.inventory().await?;
         // If the operator has named no sequence, all of them are selected.
@@ -68,14 +68,17 @@ impl<I: Input> Recovery<I> {
         self.check_new_sequences(&inventory).await?;
 
         let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
-        if (self.has_new_loss || self.options.completeness == Incomplete) && !others.is_empty() {
+        let may_have_loss = self.has_new_loss
+            || self.options.completeness == Incomplete
+            || self.candidates.iter().any(Candidate::continues_table);
+        if may_have_loss && !others.is_empty() {
             if servers == Servers::Ask {
                 self.ask_servers(&others).await?;
             }
             self.examine(&others, &selected, &inventory).await?;
             self.candidates.sort_by(|a, b| a.name.cmp(&b.name));
         }
-        Ok(())
+        self.check_other_tables()
     }
 
     /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know

@@ -8,6 +8,7 @@ mod apply;
 mod candidate;
 mod data;
 mod doubt;
+mod existing_table;
 mod gather;
 mod hosts;
 mod input;
@@ -122,8 +123,15 @@ impl<I: Input> Recovery<I> {
     /// [`Error::RecoveryBlocked`] if a plan has a blocker, or the first error of any sequence. The
     /// other sequences are still recovered, unless the store is unavailable.
     pub async fn execute(&mut self) -> Result<(), Error> {
-        self.plan_with(Servers::Ask).await?;
+        self.prepare().await?;
         self.apply().await
+    }
+
+    /// Makes the plans that [`execute`](Self::execute) would carry out, so that the operator can
+    /// confirm them before [`apply`](Self::apply).
+    #[doc(hidden)]
+    pub async fn prepare(&mut self) -> Result<(), Error> {
+        self.plan_with(Servers::Ask).await
     }
 
     pub(super) async fn plan_with(&mut self, servers: Servers) -> Result<(), Error> {

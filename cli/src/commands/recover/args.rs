@@ -22,7 +22,10 @@ use crate::scan::ScanArgs;
 /// Compares each sequence and key with its watermarks, its reservation records and any evidence you
 /// add, and moves it past that evidence. If the evidence may be incomplete, it also scans the
 /// columns listed under `[columns]` in the configuration file. If the store has then lost writes,
-/// every sequence moves by a margin, even one that was not named.
+/// every sequence moves by a margin. Any that you have not named are listed first, and at a
+/// terminal you are asked to confirm.
+///
+/// A restore can erase all evidence of itself, so pass --incomplete after one.
 ///
 /// Without --execute or --publish, this is a dry run. --publish writes to the store, and stops the
 /// sequences that have lost writes. The command is safe to repeat or interrupt. See
@@ -30,7 +33,9 @@ use crate::scan::ScanArgs;
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq recover               Review the evidence and the proposed changes
-  lseq recover --incomplete  Review them with a margin, if evidence may be lost
+  lseq recover --incomplete  Review them with a margin, after a restore or a TRUNCATE
+  lseq recover orders --column orders=shop.orders.id
+                             Review how a new sequence would continue a table's IDs
 
 Follow docs/guides/recovery.md to gather all evidence before you add --execute.
 

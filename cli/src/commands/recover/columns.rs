@@ -37,6 +37,8 @@ struct Entry {
 /// The columns that store the IDs of each sequence.
 pub(super) struct Columns<'a> {
     entries: Vec<Entry>,
+    /// A note about each finished scan.
+    reports: Vec<String>,
     connection: &'a Connection,
     options: ScanOptions,
     printer: Printer,
@@ -62,7 +64,13 @@ impl<'a> Columns<'a> {
             Entry { sequence, column, state }
         });
         let options = args.scan.options(connection);
-        Ok(Self { entries: entries.collect(), connection, options, printer: context.printer })
+        Ok(Self {
+            entries: entries.collect(),
+            reports: Vec::new(),
+            connection,
+            options,
+            printer: context.printer,
+        })
     }
 
     /// Returns the sequence of each column.
@@ -83,6 +91,13 @@ impl<'a> Columns<'a> {
     pub(super) fn sources(&self, name: &SequenceName) -> impl Iterator<Item = Source> {
         let scanned = self.of(name).filter(|entry| entry.state == State::Scanned);
         scanned.map(|entry| Source::Data(entry.column.to_string()))
+    }
+
+    /// Prints what the scans have found. This waits for the plans, so that a warning comes first.
+    pub(super) fn report_scans(&self) {
+        for report in &self.reports {
+            self.printer.note(report);
+        }
     }
 
     /// Includes the configured columns of a sequence in its next scan.
@@ -139,7 +154,7 @@ impl<'a> Columns<'a> {
 
             found.push(match block_in_place(|| scan(column)) {
                 Ok(summary) => {
-                    self.printer.note(&format!("scanned {column}: {summary}"));
+                    self.reports.push(format!("scanned {column}: {summary}"));
                     Ok(ScannedColumn {
                         name: column.to_string(),
                         column_type: summary.column_type,

@@ -8,6 +8,7 @@ mod args;
 mod columns;
 mod inputs;
 mod output;
+mod scope;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -53,10 +54,10 @@ impl Args {
         };
 
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
-        let result = if self.publish {
+        let mut result = if self.publish {
             connection.wait(recovery.publish())
         } else if self.execute {
-            connection.wait(recovery.execute())
+            connection.wait(recovery.prepare())
         } else {
             connection.wait(recovery.plan())
         };
@@ -70,17 +71,27 @@ impl Args {
             }
             None => {}
         }
-        Run { args: &self, context, connection, names, recovery: &recovery }.report(result)
+
+        let mut run = Run { args: &self, context, connection, names, recovery };
+        if !self.publish {
+            run.warn_of_unseen_restore();
+            run.recovery.input().columns.report_scans();
+            run.confirm_unnamed()?;
+        }
+        if self.execute && result.is_ok() {
+            result = connection.wait(run.recovery.apply());
+        }
+        run.report(result)
     }
 }
 
-/// A finished run of the command.
+/// A run of the command that has gathered its evidence.
 struct Run<'a> {
     args: &'a Args,
     context: &'a Context,
     connection: &'a Connection,
     names: BTreeSet<SequenceName>,
-    recovery: &'a Recovery<Inputs<'a>>,
+    recovery: Recovery<Inputs<'a>>,
 }
 
 impl Run<'_> {

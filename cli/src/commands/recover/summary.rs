@@ -42,6 +42,9 @@ impl Run<'_> {
         if !args.publish {
             self.list_hosts()?;
             self.suggest_columns();
+            if recovery.is_unanswered() {
+                self.suggest_continuing_tables();
+            }
             // The operator must say whether the evidence is complete before anything is advanced.
             if recovery.is_unanswered() && args.execute {
                 let message = "the store has lost writes, and the evidence may be incomplete";
@@ -51,7 +54,7 @@ impl Run<'_> {
             if failures == 0 {
                 self.note_unused_options();
             }
-            self.advise(failures);
+            self.advise();
         }
 
         if failures > 0 {
@@ -160,7 +163,7 @@ impl Run<'_> {
     ///
     /// A recovery is *unanswered* if the operator has yet to say whether the evidence is complete.
     /// It is *in doubt* if it moves sequences by a safety margin because evidence may be missing.
-    fn advise(&self, failures: usize) {
+    fn advise(&self) {
         let Self { args, recovery, .. } = self;
         if recovery.is_unanswered() {
             self.note(&format!("this plan assumes that the evidence is complete; {QUESTION}"));
@@ -172,12 +175,6 @@ impl Run<'_> {
             );
         }
 
-        if !recovery.has_loss() && !args.complete && failures == 0 && self.any(may_lack_evidence) {
-            self.note(
-                "no source shows lost writes; after a crash or a restore that this evidence may not \
-                 cover, --incomplete moves every sequence and key by the margin",
-            );
-        }
         if recovery.is_in_doubt() {
             self.note(
                 "a lost jump can use up the margin: pass --migration PLAN if a `migrate seed` or \
@@ -200,15 +197,20 @@ impl Run<'_> {
         }
     }
 
-    fn any(&self, predicate: impl Fn(&Plan) -> bool) -> bool {
-        self.recovery.plans().any(|(_, plan)| plan.is_ok_and(&predicate))
+    /// Returns the plans of the sequences that have not failed.
+    pub(super) fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.recovery.plans().flat_map(|(_, plan)| plan)
     }
 
-    fn note(&self, text: &str) {
+    pub(super) fn any(&self, predicate: impl Fn(&Plan) -> bool) -> bool {
+        self.plans().any(predicate)
+    }
+
+    pub(super) fn note(&self, text: &str) {
         self.context.printer.note(&on_the_same_store(text, self.context));
     }
 }
 
-fn may_lack_evidence(plan: &Plan) -> bool {
+pub(super) fn may_lack_evidence(plan: &Plan) -> bool {
     plan.target.is_some() && plan.evidence.may_be_incomplete()
 }

@@ -55,7 +55,7 @@ fn live_incomplete_evidence_is_completed_from_the_configured_columns() {
 
     for option in ["--no-scan", "--complete"] {
         let plan = env.run(&["recover", option]);
-        assert!(!plan.contains("scanned") && !plan.contains("the data in"), "{plan}");
+        assert!(!plan.contains("note: scanned") && !plan.contains("the data in"), "{plan}");
     }
     let plan = env.run(&["recover", "--scan-rate=0"]);
     assert_contains!(plan, "5000000000 from the data in");
@@ -140,4 +140,62 @@ fn live_scan_starts_a_new_sequence_but_assumes_nothing_about_a_lost_one() {
     env.fails(1, "no row or definition was found", &[&RECOVER[..], &["lost"]].concat());
     env.ok(&[&RECOVER[..], &["lost", "--increment=2"]].concat());
     assert_eq!(shop.next("lost"), 2_000_000_011);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_continuing_a_table_after_create_moves_no_other_sequence() {
+    let shop = Shop::new("orders = '$.data.id'\ninvoices = '$.data.copy'");
+    let env = &shop.env;
+    env.ok(&["create", "orders", "refunds"]);
+    env.ok(&["create", "invoices", "--strict"]);
+    shop.execute("INSERT INTO $.data (id, copy) VALUES (500, 70)");
+
+    // A restore to just after the creation would leave the same state.
+    let before = env.ok(&["list", "--json"]);
+    env.fails(1, "their tables too: `invoices`", &["recover", "orders", "--execute", "--wait=0s"]);
+    assert_eq!(env.ok(&["list", "--json"]), before);
+    assert_contains!(env.ok(&["recover", "orders", "--incomplete"]), "refunds: would advance");
+
+    let report = env.run(&["recover", "orders", "invoices", "--execute", "--wait=0s"]);
+    assert_contains!(report, "warning: cannot rule out a restore");
+    assert_eq!(shop.next("orders"), 1_000_000_501);
+    assert_eq!(shop.next("invoices"), 1_000_071);
+    assert_eq!(shop.next("refunds"), 1);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_continuing_a_table_with_keys_needs_an_answer_only_once_they_are_in_use() {
+    let shop = Shop::new("tickets = '$.data.n:tenant'");
+    let env = &shop.env;
+    let recover = ["recover", "tickets", "--execute", "--wait=0s"];
+    env.ok(&["create", "refunds"]);
+    env.ok(&["create", "tickets", "--per-key"]);
+
+    shop.execute("INSERT INTO $.data (id, n, tenant) VALUES (1, 300, 'acme')");
+    env.ok(&recover);
+    assert_eq!(shop.next("tickets:acme"), 401);
+
+    shop.execute("INSERT INTO $.data (id, n, tenant) VALUES (2, 900, 'acme')");
+    env.fails(1, "pass --complete --scan", &recover);
+    env.ok(&[&recover[..], &["--complete", "--scan"]].concat());
+    assert_eq!(shop.next("tickets:acme"), 901);
+    assert_eq!(shop.next("refunds"), 1);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_continuing_a_table_finds_a_restore_in_the_table_of_another_sequence() {
+    let shop = Shop::new("unused = '$.data.id'\nmissing = '$.data.id'\nused = '$.data.copy'");
+    let env = &shop.env;
+    env.ok(&["create", "unused", "used", "refunds"]);
+    assert_eq!(shop.next("used"), 1);
+    shop.execute("INSERT INTO $.data (id, copy) VALUES (500, 70)");
+
+    assert_contains!(env.ok(&["recover", "missing"]), "refunds: would advance");
+    let report = env.run(&["recover", "unused", "--execute", "--wait=0s"]);
+    assert_contains!(report, "`refunds` (margin 1000000000), `used` (margin 1000000000)");
+    assert_eq!(shop.next("used"), 1_000_000_071);
+    assert_eq!(shop.next("refunds"), 1_000_000_001);
 }

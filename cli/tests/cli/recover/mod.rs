@@ -15,6 +15,7 @@ mod lists;
 mod live;
 mod moves;
 mod repair;
+mod scope;
 #[cfg(all(unix, feature = "serve"))]
 mod servers;
 
@@ -54,6 +55,7 @@ fn only_execute_changes_a_sequence_and_only_once() {
       conflict    50 from the reservation records
       new value   1000000050 (margin 1000000000, next ID 1000000051)
     --- exit 0
+    warning: `invoices` appears to have lost writes, so this recovery also moves sequences that you have not named, which cannot be undone: `invoices` (margin 1000000000)
     note: no host has published its evidence
     note: host web-1: has reserved IDs, but has not published
     note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps, unless the recovery has already begun

@@ -1,0 +1,53 @@
+//! A recovery says what it could not examine, and which sequences it moves unasked.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use test_support::assert_contains;
+
+use super::rolled_back;
+use crate::env::{LSEQ, TestEnv, finish};
+
+#[test]
+fn only_complete_evidence_rules_out_a_restore() {
+    const WARNING: &str = "cannot rule out a restore";
+
+    let env = TestEnv::with_sequence(&["orders"]);
+    assert_contains!(env.run(&["recover", "--no-scan"]), WARNING);
+    assert_eq!(env.json(&["recover", "--execute"])["action"], "keep");
+    assert!(!env.run(&["recover", "--complete"]).contains(WARNING));
+
+    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    env.ok(&["init", "--protection=independent"]);
+    assert!(!env.run(&["recover"]).contains(WARNING));
+}
+
+#[test]
+fn script_is_told_which_other_sequences_move() {
+    let env = rolled_back();
+    let report = env.run(&["recover", "orders", "--execute", "--quiet"]);
+    assert_contains!(report, "cannot be undone: `invoices` (margin 1000000000)");
+    assert_eq!(env.ok(&["alloc", "invoices"]), "1000000051\n");
+}
+
+#[test]
+#[ignore = "tools: needs `script` from util-linux"]
+fn tools_other_sequences_move_only_with_consent_at_a_terminal() {
+    let env = rolled_back();
+    let before = env.ok(&["recover", "--json"]);
+    let answer = |line: &str| {
+        let mut script = env.isolate(Command::new("script"));
+        script.args(["-qec", r#""$PROGRAM" recover orders --execute --yes"#, "/dev/null"]);
+        script.env("PROGRAM", LSEQ).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = script.spawn().unwrap();
+        writeln!(child.stdin.as_mut().unwrap(), "{line}").unwrap();
+        finish(child).status.code()
+    };
+
+    for refusal in ["", "n"] {
+        assert_eq!(answer(refusal), Some(1));
+        assert_eq!(env.ok(&["recover", "--json"]), before);
+    }
+    assert_eq!(answer("y"), Some(0));
+    assert_eq!(env.ok(&["alloc", "invoices"]), "1000000051\n");
+}
