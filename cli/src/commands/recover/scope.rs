@@ -10,6 +10,7 @@ use super::Run;
 use super::summary::may_lack_evidence;
 use crate::failure::Failure;
 use crate::report::on_the_same_store;
+use crate::status_line;
 
 impl Run<'_> {
     /// Says so if the run has found no lost writes, but its evidence would not show every restore.
@@ -81,6 +82,7 @@ impl Run<'_> {
             return Ok(());
         }
 
+        let _pause = status_line::pause();
         printer.important_note("move these sequences too? [y/N]");
         if read_consent() {
             return Ok(());
