@@ -2,6 +2,8 @@
 
 #[cfg(all(target_os = "linux", feature = "serve"))]
 pub(crate) mod columns;
+#[cfg(feature = "serve")]
+mod waits;
 
 use insta::assert_snapshot;
 

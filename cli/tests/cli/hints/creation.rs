@@ -24,6 +24,7 @@ pub(super) fn later_start(case: &Case) {
 pub(super) fn live_full_table(case: &Case) {
     let shop = Shop::new("up = '$.n'\ndown = '$.id'\nkeyed = '$.n:tenant'\nmissing = '$.n'");
     let env = &shop.env;
+    let without_servers = [("--execute", "--execute --wait=0s")];
     shop.insert(-7, 500);
 
     let new = Definition::builder;
@@ -37,7 +38,7 @@ pub(super) fn live_full_table(case: &Case) {
         let is_per_key = name == "keyed";
         let recover =
             Suggestion::CreateBeyondRows { name, definition: Some(&definition), is_per_key };
-        case.follow(env, &fail(env, &create), recover, &[]);
+        case.follow(env, &fail(env, &create), recover, &without_servers);
         succeed(env, &create);
     }
 
@@ -45,7 +46,7 @@ pub(super) fn live_full_table(case: &Case) {
     assert!(!message.contains("lseq create"), "{message}");
     let recover =
         Suggestion::CreateBeyondRows { name: "missing", definition: None, is_per_key: false };
-    case.follow(env, &message, recover, &[]);
+    case.follow(env, &message, recover, &without_servers);
 
     assert!(next(env, "down") < -7);
     for name in ["up", "keyed:acme", "missing"] {
