@@ -85,7 +85,7 @@ pub(super) async fn publish(
 /// writes a notice for running clients. If a key has lost writes, it also *marks* the parent row,
 /// which stops all keys until a recovery. Each step runs even if an earlier one has failed.
 #[boxed]
-async fn publish_sequence(
+pub(super) async fn publish_sequence(
     handle: &StoreHandle,
     state: &SequenceState,
     deadline: Instant,

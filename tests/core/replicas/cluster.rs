@@ -12,10 +12,8 @@ use lamport_seq::store::{
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{LamportTimestamp, SequenceName};
 use test_support::{Interceptor, StoreResult};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
-
-const ROUND_TRIP: Duration = Duration::from_millis(5);
 
 /// A value with its write time. As in Cassandra, the latest one of any replica counts.
 type Cell<T> = (u64, T);
@@ -40,6 +38,7 @@ pub(super) struct State {
     /// Makes the next reservation reach only the slowest node.
     pub(super) loses_next_swap: bool,
     pub(super) instance: Uuid,
+    pub(super) round_trip: Duration,
     pub(super) reads_from_all: u32,
     clock: u64,
 }
@@ -134,6 +133,7 @@ impl Cluster {
             slowest: None,
             loses_next_swap: false,
             instance: Uuid::from_u128(1),
+            round_trip: Duration::from_millis(5),
             reads_from_all: 0,
             clock: 0,
         };
@@ -152,8 +152,12 @@ impl Cluster {
         1000 + self.epoch.elapsed().as_secs().cast_signed()
     }
 
-    async fn request(&self, level: Level) -> StoreResult<Request<'_>> {
-        sleep(ROUND_TRIP).await;
+    async fn request(&self, level: Level, deadline: Instant) -> StoreResult<Request<'_>> {
+        let round_trip = self.state().round_trip;
+        if timeout_at(deadline, sleep(round_trip)).await.is_err() {
+            return Err(StoreError::new(StoreErrorKind::Unknown, "no response"));
+        }
+
         let mut state = self.state();
         state.reads_from_all += u32::from(level == Level::All);
 
@@ -200,16 +204,20 @@ impl Interceptor for Cluster {
         }))
     }
 
-    async fn read(&self, name: &SequenceName, _: Instant) -> StoreResult<Option<Row>> {
-        Ok(self.request(Level::Quorum).await?.row(name))
+    async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        Ok(self.request(Level::Quorum, deadline).await?.row(name))
     }
 
-    async fn read_birth(&self, name: &SequenceName, _: Instant) -> StoreResult<Option<Uuid>> {
-        Ok(self.request(Level::Quorum).await?.creation(name))
+    async fn read_birth(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Option<Uuid>> {
+        Ok(self.request(Level::Quorum, deadline).await?.creation(name))
     }
 
-    async fn confirm_absent(&self, name: &SequenceName, _: Instant) -> StoreResult<bool> {
-        let mut request = self.request(Level::All).await?;
+    async fn confirm_absent(&self, name: &SequenceName, deadline: Instant) -> StoreResult<bool> {
+        let mut request = self.request(Level::All, deadline).await?;
         Ok(request.row(name).is_none() && request.creation(name).is_none())
     }
 
@@ -218,9 +226,9 @@ impl Interceptor for Cluster {
         name: &SequenceName,
         created: Uuid,
         replaces: Option<Uuid>,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum).await?;
+        let mut request = self.request(Level::Quorum, deadline).await?;
         if request.creation(name) != replaces {
             return Ok(CONFLICT);
         }
@@ -228,8 +236,13 @@ impl Interceptor for Cluster {
         Ok(Swapped::Applied)
     }
 
-    async fn insert(&self, name: &SequenceName, row: &Row, _: Instant) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum).await?;
+    async fn insert(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        let mut request = self.request(Level::Quorum, deadline).await?;
         if request.row(name).is_some() {
             return Ok(CONFLICT);
         }
@@ -243,9 +256,9 @@ impl Interceptor for Cluster {
         name: &SequenceName,
         expected: &Row,
         change: Change,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum).await?;
+        let mut request = self.request(Level::Quorum, deadline).await?;
         let Some(old) = request.row(name).filter(|row| row.admits(change, expected)) else {
             return Ok(CONFLICT);
         };
@@ -265,9 +278,9 @@ impl Interceptor for Cluster {
         &self,
         after: Option<&SequenceName>,
         _: u32,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreResult<Vec<Listed>> {
-        let mut request = self.request(Level::Quorum).await?;
+        let mut request = self.request(Level::Quorum, deadline).await?;
         let names = request.names(|tables| &mut tables.timestamps, after).into_iter();
         Ok(names.map(|name| Listed { row: Ok(request.row(&name).unwrap()), name }).collect())
     }
@@ -276,9 +289,12 @@ impl Interceptor for Cluster {
         &self,
         after: Option<&SequenceName>,
         _: u32,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreResult<Vec<SequenceName>> {
-        Ok(self.request(Level::Quorum).await?.names(|tables| &mut tables.creations, after))
+        Ok(self
+            .request(Level::Quorum, deadline)
+            .await?
+            .names(|tables| &mut tables.creations, after))
     }
 }
 
@@ -286,10 +302,10 @@ impl Replicas for Cluster {
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(async {
-            let mut request = self.request(Level::All).await?;
+        Box::pin(async move {
+            let mut request = self.request(Level::All, deadline).await?;
             request.creation(name);
             Ok(request.row(name))
         })
@@ -299,14 +315,19 @@ impl Replicas for Cluster {
         &'a self,
         scope: &'a str,
         name: &'a SequenceName,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        Box::pin(async { Ok(self.request(Level::All).await?.watermarks(scope, name, Vec::new())) })
+        Box::pin(async move {
+            Ok(self.request(Level::All, deadline).await?.watermarks(scope, name, Vec::new()))
+        })
     }
 
-    fn list_from_all(&self, _: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
-        Box::pin(async {
-            Ok(self.request(Level::All).await?.names(|tables| &mut tables.creations, None))
+    fn list_from_all(&self, deadline: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
+        Box::pin(async move {
+            Ok(self
+                .request(Level::All, deadline)
+                .await?
+                .names(|tables| &mut tables.creations, None))
         })
     }
 }
@@ -320,10 +341,10 @@ impl WatermarkStore for Cluster {
         &'a self,
         scope: &'a str,
         name: &'a SequenceName,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        Box::pin(async {
-            Ok(self.request(Level::Quorum).await?.watermarks(scope, name, Vec::new()))
+        Box::pin(async move {
+            Ok(self.request(Level::Quorum, deadline).await?.watermarks(scope, name, Vec::new()))
         })
     }
 
@@ -332,10 +353,10 @@ impl WatermarkStore for Cluster {
         scope: &'a str,
         name: &'a SequenceName,
         watermark: DurableWatermark,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            self.request(Level::Quorum).await?.watermarks(scope, name, vec![watermark]);
+            self.request(Level::Quorum, deadline).await?.watermarks(scope, name, vec![watermark]);
             Ok(())
         })
     }
@@ -343,10 +364,10 @@ impl WatermarkStore for Cluster {
     fn list_watermarks<'a>(
         &'a self,
         scope: &'a str,
-        _: Instant,
+        deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         Box::pin(async move {
-            let Request { state, nodes } = self.request(Level::Quorum).await?;
+            let Request { state, nodes } = self.request(Level::Quorum, deadline).await?;
             let keys = nodes.iter().flat_map(|node| state.tables[*node].watermarks.keys());
             let names: BTreeSet<_> =
                 keys.filter(|key| key.0 == scope).map(|key| key.1.clone()).collect();

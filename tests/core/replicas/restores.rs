@@ -47,6 +47,22 @@ async fn s39_two_commands_at_once_stop_every_sequence_until_the_recovery() {
     assert!(command().await.unwrap() > 1000);
 }
 
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_stops_every_sequence_of_a_slow_cluster() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+
+    cluster.state().round_trip = SECOND / 2;
+    cluster.restore(&snapshot);
+    reserve(&orders).await.unwrap_err();
+    sleep(MINUTE).await;
+
+    cluster.state().round_trip = Duration::ZERO;
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
 #[test]
 fn s39_the_next_command_finishes_the_work_of_a_killed_one() {
     // Dropping a runtime ends its tasks too, as killing a process does.
