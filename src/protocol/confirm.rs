@@ -35,9 +35,7 @@ impl Protocol {
         let mut ownership = Ownership::Owned;
         if self.may_lag(known.as_ref(), found.as_ref()) {
             ownership = Ownership::Burned;
-            self.state.begin_lag();
-            self.seek_missing_writes(retry).await?;
-            found = self.read_and_complete(retry).await?;
+            found = self.read_after_lag(retry).await?;
         }
 
         let repaired = self.repair_if_lost(known.as_ref(), found.as_ref(), retry.deadline).await;

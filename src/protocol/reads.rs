@@ -81,9 +81,7 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<Row, Error> {
         if self.may_lag(known, found.as_ref()) {
-            self.state.begin_lag();
-            self.seek_missing_writes(retry).await?;
-            found = self.read_and_complete(retry).await?;
+            found = self.read_after_lag(retry).await?;
         }
 
         let deadline = retry.deadline;

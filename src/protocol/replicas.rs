@@ -38,6 +38,14 @@ impl Protocol {
         known.is_some_and(|known| known.is_missed_by(found)) && self.asks_all_replicas()
     }
 
+    /// Asks all replicas for a row that [may lag](Self::may_lag), and then reads it again.
+    #[boxed]
+    pub(super) async fn read_after_lag(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        self.state.begin_lag();
+        self.seek_missing_writes(retry).await?;
+        self.read_and_complete(retry).await
+    }
+
     /// Reads the row from every replica. Fails with a retryable error while one is down.
     #[boxed]
     pub(crate) async fn ask_all_replicas(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
