@@ -86,6 +86,7 @@
 //! | S37 | Writes count as lost only if no replica has them | `replicas.rs`, `store/cql/replicas.rs` |
 //! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `protection/follow/read_repair.rs` |
 //! | S39 | A restore that one sequence proves stops the others too | `protection/restore.rs` |
+//! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `protection/open.rs` |
 
 mod attempt;
 mod await_turn;

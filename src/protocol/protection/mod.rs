@@ -17,6 +17,7 @@ mod decisions;
 mod flush;
 mod follow;
 mod lost_keys;
+mod open;
 mod position;
 mod publish;
 mod repair;

@@ -25,7 +25,10 @@ impl Protocol {
     /// Like [`find`](Self::find), but a row that contradicts the evidence is repaired or stopped.
     #[boxed]
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
-        let checked = self.find_unpublished(deadline).await;
+        let checked = match self.find_healthy(deadline).await {
+            Ok(None) => self.find_unpublished(deadline).await,
+            decided => decided,
+        };
         self.publish_if_lost(checked, deadline).await
     }
 

@@ -6,6 +6,7 @@
 
 use scylla::value::CqlValue;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::rows::{Creation, CreationFromAll, Lease, OwnedRow};
 use super::schema::check::read_format;
@@ -62,6 +63,17 @@ impl CqlStore {
 }
 
 impl Replicas for CqlStore {
+    fn read_creation_from_quorum<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Uuid>> {
+        Box::pin(async move {
+            let found = self.select_row::<Creation>(Action::ReadCreationQuorum, name, deadline);
+            Ok(found.await?.and_then(|record| record.created))
+        })
+    }
+
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,

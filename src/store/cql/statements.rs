@@ -79,6 +79,7 @@ pub(super) enum Action {
     Insert,
 
     ReadCreation,
+    ReadCreationQuorum,
     ReadCreationAll,
     ConfirmNoCreation,
     WriteCreation,
@@ -156,7 +157,7 @@ impl Action {
             Self::Retire(_) => "marking the row as dropped",
             Self::Revive(_) => "recreating the row",
             Self::Insert => "inserting the row",
-            Self::ReadCreation => "reading the creation record",
+            Self::ReadCreation | Self::ReadCreationQuorum => "reading the creation record",
             Self::WriteCreation | Self::RestoreCreation | Self::ReplaceCreation => {
                 "writing the creation record"
             }
@@ -185,6 +186,7 @@ impl Action {
     pub(super) fn table(self) -> &'static str {
         match self {
             Self::ReadCreation
+            | Self::ReadCreationQuorum
             | Self::ReadCreationAll
             | Self::ConfirmNoCreation
             | Self::WriteCreation
@@ -261,7 +263,9 @@ impl Action {
                  IF NOT EXISTS"
             ),
 
-            Self::ReadCreation => format!("SELECT created FROM {table} WHERE name = ?"),
+            Self::ReadCreation | Self::ReadCreationQuorum => {
+                format!("SELECT created FROM {table} WHERE name = ?")
+            }
             Self::ReadCreationAll => format!("SELECT {CREATION} FROM {table} WHERE name = ?"),
             Self::WriteCreation => format!(
                 "INSERT INTO {table} (name, created, created_at) \

@@ -40,6 +40,7 @@ pub(super) struct State {
     pub(super) instance: Uuid,
     pub(super) round_trip: Duration,
     pub(super) reads_from_all: u32,
+    pub(super) serial_reads: u32,
     clock: u64,
 }
 
@@ -135,6 +136,7 @@ impl Cluster {
             instance: Uuid::from_u128(1),
             round_trip: Duration::from_millis(5),
             reads_from_all: 0,
+            serial_reads: 0,
             clock: 0,
         };
         Self {
@@ -205,6 +207,15 @@ impl Interceptor for Cluster {
     }
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        self.state().serial_reads += 1;
+        self.read_quorum(name, deadline).await
+    }
+
+    async fn read_quorum(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Option<Row>> {
         Ok(self.request(Level::Quorum, deadline).await?.row(name))
     }
 
@@ -213,7 +224,8 @@ impl Interceptor for Cluster {
         name: &SequenceName,
         deadline: Instant,
     ) -> StoreResult<Option<Uuid>> {
-        Ok(self.request(Level::Quorum, deadline).await?.creation(name))
+        self.state().serial_reads += 1;
+        self.read_creation_from_quorum(name, deadline).await
     }
 
     async fn confirm_absent(&self, name: &SequenceName, deadline: Instant) -> StoreResult<bool> {
@@ -299,6 +311,14 @@ impl Interceptor for Cluster {
 }
 
 impl Replicas for Cluster {
+    fn read_creation_from_quorum<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Uuid>> {
+        Box::pin(async move { Ok(self.request(Level::Quorum, deadline).await?.creation(name)) })
+    }
+
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,

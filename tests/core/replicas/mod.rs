@@ -1,7 +1,8 @@
-//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S39).
+//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S40).
 
 mod cluster;
 mod lagging;
+mod opening;
 mod restores;
 mod simulation;
 

@@ -40,6 +40,15 @@ macro_rules! operations {
                 self.inner().check(deadline)
             }
 
+            /// Intercepts [`Store::read_quorum`], which by default uses the intercepted `read`.
+            fn read_quorum<'a>(
+                &'a self,
+                name: &'a SequenceName,
+                deadline: Instant,
+            ) -> impl Future<Output = StoreResult<Option<Row>>> + Send {
+                self.read(name, deadline)
+            }
+
             /// Intercepts [`Store::peek`].
             fn peek<'a>(
                 &'a self,
@@ -108,6 +117,14 @@ macro_rules! operations {
 
             fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
                 Box::pin(self.0.check(deadline))
+            }
+
+            fn read_quorum<'a>(
+                &'a self,
+                name: &'a SequenceName,
+                deadline: Instant,
+            ) -> StoreFuture<'a, Option<Row>> {
+                Box::pin(self.0.read_quorum(name, deadline))
             }
 
             fn peek<'a>(

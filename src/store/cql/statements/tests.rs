@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 56] = [
+const ALL: [Action; 57] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -58,6 +58,7 @@ const ALL: [Action; 56] = [
     Action::ReadFormatAll,
     Action::ReadLeaseAll,
     Action::ReadWatermarkAll,
+    Action::ReadCreationQuorum,
 ];
 
 #[test]

@@ -2,8 +2,9 @@
 
 use super::faults::Fault;
 use super::model::SequenceModel;
-use super::rules::VerificationRead;
+use super::rules::{OpensWith, VerificationRead};
 use super::state::{Client, Phase, ReadPurpose, Row, State, Write};
+use super::store::{Comparison, compare};
 
 /// An atomic step by a client, the store or an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,13 +120,23 @@ impl SequenceModel {
         row.filter(|row| self.setup.peeks && row.value > attempt.old)
     }
 
-    /// S8: returns whether a lagging replica may serve the client's verification read.
+    /// Returns whether the client's pending read may miss the latest write (S8, S40).
     fn may_be_stale(&self, state: &State, client: &Client) -> bool {
-        let confirms = matches!(
-            client.phase,
-            Phase::Reading { purpose: ReadPurpose::Confirm(..) | ReadPurpose::Resolve(_), .. }
-        );
-        let lags = state.store.previous.is_some();
-        self.rules.verification_read == VerificationRead::OneReplica && confirms && lags
+        let Phase::Reading { purpose, sent, .. } = client.phase else { return false };
+        let Some(row) = state.store.previous else { return false };
+        match purpose {
+            ReadPurpose::Confirm(..) | ReadPurpose::Resolve(_) => {
+                self.rules.verification_read == VerificationRead::OneReplica
+            }
+            // A quorum read that the client discards has no effect, so it needs no step.
+            ReadPurpose::Open => {
+                let agrees = |known| compare(known, &row, |a, b| a == b) == Comparison::Consistent;
+                let is_healthy = !row.retired
+                    && state.store.record == Some(row.created)
+                    && sent.is_none_or(agrees);
+                self.setup.peeks && (is_healthy || self.rules.opens_with == OpensWith::AnyRow)
+            }
+            ReadPurpose::Refresh => false,
+        }
     }
 }

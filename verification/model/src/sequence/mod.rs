@@ -54,7 +54,7 @@ const EXHAUSTIVE: [Setup; 14] = [
     Setup::processes(2, 3).peeking().faults(1).disasters(1, Kinds::DISASTERS),
 ];
 
-const QUICK: [Setup; 7] = [
+const QUICK: [Setup; 8] = [
     Setup::processes(3, 2).faults(1),
     Setup::processes(3, 1).first_two_share().disasters(1, Kinds::DISASTERS),
     Setup::processes(2, 2).first_two_share().faults(1).disasters(1, Kinds::DISASTERS),
@@ -62,6 +62,7 @@ const QUICK: [Setup; 7] = [
     Setup::processes(2, 1).absent().faults(1).disasters(2, RECREATION),
     Setup::processes(2, 2).recreating(),
     Setup::processes(2, 2).peeking().faults(1).disasters(1, Kinds::DISASTERS),
+    Setup::processes(2, 2).first_two_share().peeking().faults(1).disasters(2, Kinds::OPERATORS),
 ];
 
 impl Scenario for Setup {

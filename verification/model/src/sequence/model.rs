@@ -125,7 +125,7 @@ impl SequenceModel {
         }
     }
 
-    /// S8: serves a read from a replica that has not received the latest write.
+    /// S8, S40: serves a read from a replica that has not received the latest write.
     fn read_stale(state: &mut State, client: usize) {
         let row = state.store.previous;
         let epoch = Some(state.epoch);

@@ -45,6 +45,8 @@ pub struct Rules {
     pub verification_read: VerificationRead,
     /// S8: the serial consistency of writes.
     pub serial_consistency: SerialConsistency,
+    /// S40: the rows that a client accepts from a quorum read when it opens the sequence.
+    pub opens_with: OpensWith,
     /// The columns in the write condition.
     pub condition: Condition,
 }
@@ -73,6 +75,7 @@ impl Rules {
         ahead: Verdict::Accept,
         verification_read: VerificationRead::Serial,
         serial_consistency: SerialConsistency::Serial,
+        opens_with: OpensWith::HealthyRow,
         condition: Condition::All,
     };
 }
@@ -258,4 +261,13 @@ pub enum Condition {
     WithoutNode,
     /// `IF value = <old> AND node = <old node>`.
     WithoutCreated,
+}
+
+/// S40: the rows that a client accepts from a quorum read when it opens the sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OpensWith {
+    /// A row that gives no reason to stop. Any other is read again serially.
+    HealthyRow,
+    /// Any row, as if the read were serial.
+    AnyRow,
 }

@@ -25,7 +25,7 @@ pub struct Setup {
     pub handles: [u8; MAX_CLIENTS],
     /// The initial state of the sequence.
     pub initial_state: InitialState,
-    /// Whether clients peek at one replica, which may lag, before they write.
+    /// Whether clients use reads that may lag: to open the sequence, and to peek before they write.
     pub peeks: bool,
     /// Maximum number of network and client faults, in any combination and order.
     pub faults: u8,
@@ -74,7 +74,7 @@ impl Setup {
         Self { handles: [0, 0, 1], ..self }
     }
 
-    /// Lets clients peek at one replica before writing.
+    /// Lets clients open the sequence and peek with reads that may lag.
     #[must_use]
     pub const fn peeking(self) -> Self {
         Self { peeks: true, ..self }
@@ -156,7 +156,7 @@ impl fmt::Display for Setup {
             f.write_str(", blocks of 1 and 2")?;
         }
         if self.peeks {
-            f.write_str(", peeking at one replica before writing")?;
+            f.write_str(", opening and peeking with reads that may lag")?;
         }
         f.write_str(match self.initial_state {
             InitialState::Created => "",

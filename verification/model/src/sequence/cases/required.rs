@@ -4,13 +4,13 @@ use super::{Case, LOSE, Outcome, RULES};
 use crate::checker::fault_kind::{Kind, Kinds};
 use crate::sequence::property::{HEALTHY, RESPECTS_WATERMARK, UNIQUE};
 use crate::sequence::rules::{
-    Above, Adopts, Compared, Condition, CreationRace, Drop, Hint, Missing, OnConflict, Proof,
-    RecordCheck, Retry, Rules, SerialConsistency, StopScope, UuidPer, Verdict, VerificationRead,
-    Verify,
+    Above, Adopts, Compared, Condition, CreationRace, Drop, Hint, Missing, OnConflict, OpensWith,
+    Proof, RecordCheck, Retry, Rules, SerialConsistency, StopScope, UuidPer, Verdict,
+    VerificationRead, Verify,
 };
 use crate::sequence::setup::Setup;
 
-pub(super) const REQUIRED: [Case<Setup>; 21] = [
+pub(super) const REQUIRED: [Case<Setup>; 22] = [
     Case {
         name: "node-alone",
         rule: "S1, S2",
@@ -194,6 +194,15 @@ pub(super) const REQUIRED: [Case<Setup>; 21] = [
         description: "the verification read goes to one replica instead of using `SERIAL`",
         rules: Rules { verification_read: VerificationRead::OneReplica, ..RULES },
         setup: Setup::processes(2, 2),
+        outcome: Outcome::Violates(HEALTHY),
+    },
+    Case {
+        name: "stop-by-quorum-read",
+        rule: "S40",
+        description: "a client stops because of the read that opens the sequence, without \
+                      repeating it at `SERIAL`",
+        rules: Rules { opens_with: OpensWith::AnyRow, ..RULES },
+        setup: Setup::processes(2, 1).first_two_share().peeking(),
         outcome: Outcome::Violates(HEALTHY),
     },
 ];

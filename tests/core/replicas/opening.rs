@@ -1,0 +1,64 @@
+//! Quorum reads open a healthy sequence, and no other (S40).
+
+use lamport_seq::StopCause;
+use test_support::{assert_matches, stop_cause};
+use uuid::Uuid;
+
+use super::*;
+
+/// Returns a function that connects to `cluster`, after giving that a watermark store.
+async fn with_watermark_store(cluster: &Cluster) -> impl Fn() -> StoreHandle {
+    let options = WatermarkOptions::default().independent(Arc::new(MemoryStore::new()));
+    let connect = move || cluster.connect().with_watermarks(options.clone());
+    declare(&Catalog::new(&connect()), Declaration::Independent).await.unwrap();
+    connect
+}
+
+async fn serial_reads_of_command(cluster: &Cluster, store: StoreHandle) -> u32 {
+    cluster.state().serial_reads = 0;
+    alloc(store, "orders").await.unwrap();
+    cluster.state().serial_reads
+}
+
+#[tokio::test(start_paused = true)]
+async fn s40_a_new_client_reads_serially_only_to_confirm_its_write() {
+    let cluster = Cluster::start().await;
+    assert_eq!(serial_reads_of_command(&cluster, cluster.connect()).await, 1);
+
+    let connect = with_watermark_store(&cluster).await;
+    assert_eq!(serial_reads_of_command(&cluster, connect()).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s40_a_row_behind_its_watermark_is_not_opened() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    cluster.alloc("orders").await.unwrap();
+    cluster.damage_all(|tables| tables.timestamps.clone_from(&snapshot.timestamps));
+
+    let opened = Sequence::open(&cluster.connect(), "orders").await;
+    assert_matches!(stop_cause(opened), StopCause::RolledBack { .. });
+}
+
+#[tokio::test(start_paused = true)]
+async fn s40_a_row_with_another_identity_is_not_opened() {
+    let cluster = Cluster::start().await;
+    cluster.damage_all(|tables| {
+        tables.creations.insert(name("orders"), (u64::MAX, Uuid::max()));
+    });
+
+    let opened = Sequence::open(&cluster.connect(), "orders").await;
+    assert_matches!(stop_cause(opened), StopCause::Recreated { .. });
+}
+
+#[tokio::test(start_paused = true)]
+async fn s40_opening_repairs_a_lost_widening() {
+    let cluster = Cluster::start().await;
+    let connect = with_watermark_store(&cluster).await;
+    let snapshot = cluster.snapshot(0);
+    Catalog::new(&connect()).alter("pins", None, Some(9_999_999)).await.unwrap();
+    cluster.restore(&snapshot);
+
+    let pins = Sequence::open(&connect(), "pins").await.unwrap();
+    assert_eq!(pins.definition().max_value(), 9_999_999);
+}
