@@ -9,6 +9,7 @@ mod containers;
 mod daemon;
 mod databases;
 mod exec;
+mod fleet_bench;
 mod interrupt;
 mod key_bench;
 mod load;
@@ -108,6 +109,8 @@ enum Soak {
 
 #[derive(Subcommand)]
 enum Bench {
+    /// Start many clients of one sequence at once, and one after another
+    Fleet(fleet_bench::Options),
     /// Measure the memory, speed and metrics of a server under many keys; requires Linux
     Keys(key_bench::Options),
     /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
@@ -128,6 +131,7 @@ fn main() -> ExitCode {
         Command::Check(command) => check(command),
         Command::Soak(Soak::Ids(options)) => soak::run(&options),
         Command::Soak(Soak::Keys(options)) => soak::keys::run(&options),
+        Command::Bench(Bench::Fleet(options)) => fleet_bench::run(&options),
         Command::Bench(Bench::Keys(options)) => key_bench::run(&options),
         Command::Bench(Bench::Scan(options)) => scan_bench::run(&options),
         Command::Bench(Bench::Script(script)) => scripts::run(script.command()),

@@ -1,0 +1,227 @@
+//! Starts many clients of one sequence at the same moment, and compares that with starting them one
+//! after another.
+
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use anyhow::{Context as _, ensure};
+use clap::value_parser;
+use scylla::client::session_builder::SessionBuilder;
+
+use crate::{exec, interrupt, out};
+
+const ALLOC: [&str; 5] = ["alloc", "orders", "--range", "--count", "1000"];
+const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// The lseq binary to measure
+    #[arg(long, value_name = "FILE")]
+    lseq: PathBuf,
+    /// Another release of lseq, which is measured alone and in a mixed fleet
+    #[arg(long, value_name = "FILE")]
+    baseline: Option<PathBuf>,
+    /// A build of examples/readme.rs, to measure the library too
+    #[arg(long, value_name = "FILE")]
+    example: Option<PathBuf>,
+    /// The contact points of a test cluster of three nodes, in which a temporary keyspace is created
+    #[arg(long, env = "LSEQ_TEST_CASSANDRA")]
+    hosts: String,
+    /// Protect the store with this watermark store instead of skip-ahead
+    #[arg(long, value_name = "URL")]
+    watermark_store: Option<String>,
+    /// The number of processes
+    #[arg(long, default_value_t = 64, value_parser = value_parser!(u16).range(1..=1024))]
+    clients: u16,
+    /// The number of rounds, in each of which every fleet starts once
+    #[arg(long, default_value_t = 5, value_parser = value_parser!(u16).range(1..=100))]
+    rounds: u16,
+}
+
+#[derive(Clone, Copy)]
+enum Start {
+    OneAfterAnother,
+    AtOnce,
+}
+
+/// One row of the results.
+struct Fleet<'a> {
+    label: &'static str,
+    start: Start,
+    /// The clients are divided equally among these.
+    programs: Vec<&'a Path>,
+    arguments: Vec<&'static str>,
+    times: Vec<Duration>,
+    issued: Vec<RangeInclusive<i64>>,
+}
+
+struct Bench<'a> {
+    options: &'a Options,
+    keyspace: String,
+    /// Holds a state directory for each client, as if each had its own host.
+    directory: PathBuf,
+}
+
+pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
+    interrupt::install()?;
+    let keyspace = format!("fleet_bench_{:016x}", fastrand::u64(..));
+    let directory = std::env::temp_dir().join(&keyspace);
+    fs::create_dir(&directory)?;
+
+    let bench = Bench { options, keyspace, directory };
+    let measured = bench.measure();
+    measured.and(bench.clean_up())
+}
+
+fn fleets(options: &Options) -> Vec<Fleet<'_>> {
+    let fleet = |label, start, programs, arguments: &[&'static str]| Fleet {
+        label,
+        start,
+        programs,
+        arguments: arguments.to_vec(),
+        times: Vec::new(),
+        issued: Vec::new(),
+    };
+
+    let lseq = options.lseq.as_path();
+    let create = [&ALLOC[..], &["--create"]].concat();
+    let mut fleets = vec![
+        fleet("`lseq alloc`", Start::OneAfterAnother, vec![lseq], &ALLOC),
+        fleet("`lseq alloc`", Start::AtOnce, vec![lseq], &ALLOC),
+        fleet("`lseq alloc --create`", Start::AtOnce, vec![lseq], &create),
+    ];
+    if let Some(example) = options.example.as_deref() {
+        fleets.push(fleet("`Client`", Start::OneAfterAnother, vec![example], &[]));
+        fleets.push(fleet("`Client`", Start::AtOnce, vec![example], &[]));
+    }
+    if let Some(baseline) = options.baseline.as_deref() {
+        fleets.push(fleet("Baseline", Start::OneAfterAnother, vec![baseline], &ALLOC));
+        fleets.push(fleet("Baseline", Start::AtOnce, vec![baseline], &ALLOC));
+        fleets.push(fleet("Both releases", Start::AtOnce, vec![lseq, baseline], &ALLOC));
+    }
+    fleets
+}
+
+impl Bench<'_> {
+    fn measure(&self) -> anyhow::Result<()> {
+        let Options { lseq, watermark_store, clients, rounds, .. } = self.options;
+        let protection = if watermark_store.is_some() { "independent" } else { "skip-ahead" };
+        let init = ["init", "--rf", "3", "--protection", protection];
+        exec::capture(self.command(lseq, 0).args(init), SETUP_TIMEOUT)?;
+        exec::capture(self.command(lseq, 0).args(["create", "orders"]), SETUP_TIMEOUT)?;
+
+        let mut fleets = fleets(self.options);
+        for round in 1..=*rounds {
+            out::note(format_args!("round {round} of {rounds}"));
+            for fleet in &mut fleets {
+                interrupt::check()?;
+                self.run_round(fleet)?;
+            }
+        }
+
+        out::result(format_args!("| Clients | Start | Succeeded | Median time | Range |"));
+        out::result(format_args!("|---|---|--:|--:|--:|"));
+        for fleet in &mut fleets {
+            fleet.print(usize::from(*clients));
+        }
+        check_unique(fleets.into_iter().flat_map(|fleet| fleet.issued).collect())
+    }
+
+    /// Runs every client of `fleet` once. A client's failure is a result, not an error.
+    fn run_round(&self, fleet: &mut Fleet<'_>) -> anyhow::Result<()> {
+        let clients = fleet.programs.iter().cycle().zip(0..self.options.clients);
+        let runs = clients.map(|(program, host)| {
+            let mut command = self.command(program, host);
+            command.args(&fleet.arguments);
+            move || command.output().with_context(|| format!("cannot run {}", program.display()))
+        });
+
+        let began = Instant::now();
+        let outputs: anyhow::Result<Vec<Output>> = match fleet.start {
+            Start::OneAfterAnother => runs.map(|mut run| run()).collect(),
+            Start::AtOnce => thread::scope(|scope| {
+                let threads: Vec<_> = runs.map(|run| scope.spawn(run)).collect();
+                threads
+                    .into_iter()
+                    .map(|run| run.join().ok().context("a thread panicked")?)
+                    .collect()
+            }),
+        };
+        fleet.times.push(began.elapsed());
+
+        let outputs = outputs?;
+        if let Some(failed) = outputs.iter().find(|output| !output.status.success()) {
+            out::note(format_args!("{}: {}", fleet.label, String::from_utf8_lossy(&failed.stderr)));
+        }
+        for output in outputs.iter().filter(|output| output.status.success()) {
+            let text = std::str::from_utf8(&output.stdout)?.trim();
+            let (first, last) = text.split_once(' ').unwrap_or((text, text));
+            fleet.issued.push(first.parse()?..=last.parse()?);
+        }
+        Ok(())
+    }
+
+    fn command(&self, program: &Path, host: u16) -> Command {
+        let mut command = Command::new(program);
+        command.env("LSEQ_STORE", format!("cassandra://{}/{}", self.options.hosts, self.keyspace));
+        command.env("XDG_STATE_HOME", self.directory.join(host.to_string()));
+        command.env_remove("LSEQ_CONFIG").env_remove("LSEQ_WATERMARK_STORE");
+        if let Some(url) = &self.options.watermark_store {
+            command.env("LSEQ_WATERMARK_STORE", url);
+        }
+        command
+    }
+
+    fn clean_up(&self) -> anyhow::Result<()> {
+        fs::remove_dir_all(&self.directory)?;
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let hosts = self.options.hosts.split(',');
+            let session = SessionBuilder::new().known_nodes(hosts).build().await?;
+            let cql = format!("DROP KEYSPACE IF EXISTS {}", self.keyspace);
+            session.query_unpaged(cql.as_str(), ()).await.map(drop).context(cql)
+        })
+    }
+}
+
+impl Fleet<'_> {
+    fn print(&mut self, clients: usize) {
+        self.times.sort();
+        let rounds = self.times.len();
+        let seconds = |index: usize| self.times[index].as_secs_f64();
+        let start = match self.start {
+            Start::OneAfterAnother => "One after another",
+            Start::AtOnce => "At once",
+        };
+        out::result(format_args!(
+            "| {} | {start} | {} of {} | {:.1} s | {:.1} to {:.1} s |",
+            self.label,
+            self.issued.len(),
+            clients * rounds,
+            seconds(rounds / 2),
+            seconds(0),
+            seconds(rounds - 1),
+        ));
+    }
+}
+
+fn check_unique(mut ranges: Vec<RangeInclusive<i64>>) -> anyhow::Result<()> {
+    ranges.sort_by_key(|range| *range.start());
+    for pair in ranges.windows(2) {
+        ensure!(pair[0].end() < pair[1].start(), "ID {} was issued twice", pair[1].start());
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranges_may_be_adjacent_but_not_overlap() {
+        check_unique(vec![11..=20, 1..=10]).unwrap();
+        check_unique(vec![10..=10, 21..=30, 1..=10]).unwrap_err();
+    }
+}
