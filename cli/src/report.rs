@@ -148,9 +148,6 @@ fn general_hint(error: &Error) -> Option<String> {
         Error::InvalidDefinition(_) => {
             "options and defaults follow PostgreSQL's CREATE SEQUENCE; see `lseq create --help`"
         }
-        Error::Contended { .. } => {
-            "nothing was changed; retry with fewer clients or a larger --block"
-        }
         Error::Unknown { .. } => {
             "retrying is safe: any IDs that were reserved are burned, never reissued"
         }

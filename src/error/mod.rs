@@ -18,6 +18,11 @@ pub use self::suggestion::Suggestion;
 use crate::text;
 use crate::values::{Definition, InvalidDefinition, InvalidKey, InvalidName, Key, SequenceName};
 
+/// The advice for a call that has failed because too many clients were reserving at once.
+pub(crate) const CONTENTION_HINT: &str = "retrying is safe. To avoid the contention, let one \
+    command reserve for all workers with --range and --workers, use the ID server, or reserve \
+    larger blocks";
+
 /// The error type of this crate.
 ///
 /// Retrying a failed call never causes a duplicate ID. Two independent predicates describe a
@@ -206,9 +211,8 @@ pub enum Error {
         /// The store's error.
         source: StoreError,
     },
-    /// Every attempt before the deadline conflicted with another client. Nothing was changed.
-    #[error("sequence `{sequence}`: timed out after {conflicts} conflicts with other clients \
-         in {:?}", rounded(*waited))]
+    /// Other clients kept the row busy until the deadline. Nothing was changed.
+    #[error("sequence `{sequence}`: timed out after competing with other clients for {:?}", rounded(*waited))]
     Contended {
         /// The sequence's name.
         sequence: SequenceName,
@@ -468,6 +472,7 @@ impl Error {
 
             Self::InvalidSetting { hint, .. } => hint.clone()?,
             Self::Stopped(stop) => stop.hint(),
+            Self::Contended { .. } => CONTENTION_HINT.to_owned(),
             Self::Recovering { .. } => "try again; if this lasts, read the log".to_owned(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {
                 source.hint()?.to_owned()

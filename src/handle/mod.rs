@@ -76,6 +76,7 @@ struct Inner {
     id_columns: IdColumns,
     guard: Guard,
     recoveries: Recoveries,
+    created: Instant,
     restore: Mutex<Restore>,
     recover: Recover,
     tasks: Tasks,
@@ -157,6 +158,7 @@ impl StoreHandle {
                 id_columns,
                 recoveries: Recoveries::new(clock.clone()),
                 restore: Mutex::default(),
+                created: Instant::now(),
                 recover,
                 tasks,
                 health: sync::Mutex::default(),
@@ -454,6 +456,11 @@ impl StoreHandle {
         let mut watches = lock(&self.0.watches);
         let now = self.0.clock.elapsed();
         watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
+    }
+
+    /// Returns the time since this handle was created.
+    pub(crate) fn age(&self) -> Duration {
+        self.0.created.elapsed()
     }
 
     /// Returns the clock that times leases.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
+use super::turns::MAX_CONGESTION;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::runtime::{Tag, boxed};
@@ -19,6 +20,18 @@ use crate::values::LamportTimestamp;
 const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Protocol {
+    /// Makes even the first write wait for a turn if another client has just written `row`, while
+    /// this one was starting. A wrong clock can only add or omit that wait.
+    pub(super) fn notice_other_starts(&self, row: &Row) {
+        let Some(written_us) = row.written.and_then(|written| written.value_us) else { return };
+        let written = Duration::from_micros(written_us.try_into().unwrap_or(0));
+        let age = self.handle.clock().time_of_day().abs_diff(written);
+
+        if age < self.handle.age().min(MAX_CONGESTION) && !row.timestamp.node.is_nil() {
+            self.turns.started_with(row.timestamp.node, &self.rng);
+        }
+    }
+
     /// Waits for this client's turn, refreshing `row` with cheap reads. A write that is bound to
     /// conflict would only slow down the other clients.
     pub(super) async fn await_turn(&self, row: Row, retry: &mut Retry) -> Result<Start, Error> {
@@ -57,7 +70,7 @@ impl Protocol {
                 break;
             }
 
-            let delay = self.turns.next_poll(writer, now - writer_since, retry.waited(), &self.rng);
+            let delay = self.turns.next_poll(writer, now - writer_since, &self.rng);
             let Some(mut delay) = delay else { break };
             if now >= give_up_at {
                 break;
@@ -77,12 +90,7 @@ impl Protocol {
     fn max_wait_for_turn(&self, retry: &Retry) -> Duration {
         // The share is random, because clients that started together would all write at once again.
         let share = 0.4 + 0.4 * self.rng.fraction();
-        let remaining = retry.remaining();
-        let wait = remaining.mul_f64(share);
-
-        // A write out of turn often conflicts, so a call that is late needs time for several.
-        let is_late = retry.waited() > remaining;
-        if is_late { wait / 3 } else { wait }
+        retry.remaining().mul_f64(share)
     }
 
     /// Returns whether the store can be polled without a transaction.
@@ -95,7 +103,10 @@ impl Protocol {
         let Some(peek) = self.store.peek(self.name(), retry.deadline) else {
             return self.read_or_repair(retry).await.map(Some);
         };
+        let sent = Instant::now();
         let Ok(Some(found)) = peek.await else { return Ok(None) };
+        self.turns.polled(sent.elapsed());
+
         let moved = hinted(row, found).inspect(|_| self.turns.saw(found.node, &self.rng));
         Ok(moved.or(Some(*row)))
     }

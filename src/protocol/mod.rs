@@ -91,6 +91,7 @@
 mod attempt;
 mod await_turn;
 mod confirm;
+mod contention;
 mod create;
 mod keys;
 mod outage;
@@ -146,6 +147,7 @@ impl Protocol {
     ) -> Result<Result<Reservation, E>, Error> {
         self.raise_outstanding(deadline).await?;
         let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
+        let moved = moved.map_err(|error| self.explain_contention(error));
         let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
 
         if range.is_ok() {
@@ -217,6 +219,7 @@ impl Protocol {
                 other => other,
             };
             pending.end(matches!(attempt, Ok(Attempt::Ours)));
+            self.turns.end_attempt();
 
             old = match attempt? {
                 Attempt::Ours => return Ok((output, new)),

@@ -1,17 +1,15 @@
-//! Fairness under contention: clients take turns of one write, in the order of their tags.
+//! Decides when a client may write a row that others write too.
 //!
-//! Clients discover each other through the row, whose `node` starts with the writer's tag (S2).
-//! The row therefore shows whose turn is next, and a client only needs to know the rivals just
-//! before it. Retrying after a random delay would not be fair: the winner knows the row's value and
-//! sees no conflict, so it would keep winning.
+//! Paxos v1 does not queue transactions. Those that overlap preempt each other, and a dozen of them
+//! can all time out. Clients therefore take turns of one write, in the order of their tags. The
+//! row's `node` starts with the writer's tag (S2), so it shows whose turn is next.
 //!
-//! Clients that start together have not seen each other's tags. After a conflict, a client
-//! therefore also leaves time for unknown rivals, in proportion to the distance between the
-//! writer's tag and its own. Even the first round then follows the order of the tags, so most
-//! clients see the rival just before them.
+//! A client waits for two kinds of *rivals* between the writer's tag and its own:
 //!
-//! A timeout counts like a conflict. Paxos v1 does not queue transactions, so those that overlap
-//! preempt each other, and a dozen of them can all time out.
+//! - For those that it has not seen, it leaves a share of its *backoff*, in proportion to the
+//!   distance between the tags. Conflicts and timeouts raise the backoff, and progress lowers it.
+//! - If it is *busy*, that is, reserves without a pause, it also waits for those that it has seen.
+//!   It would otherwise keep winning, because it knows the row's value and meets no conflict.
 //!
 //! Turns only delay writes. Uniqueness does not depend on them.
 
@@ -26,8 +24,6 @@ use crate::runtime::{ClientRng, Tag, lock};
 
 /// How long a rival is remembered after it was last seen.
 const RIVAL_EXPIRY: Duration = Duration::from_secs(20);
-/// More rivals than this could not all be seen within [`RIVAL_EXPIRY`].
-const MAX_RIVALS: usize = 1024;
 /// The initial estimate of write latency. The first sample does not replace it, because a fault may
 /// have inflated that sample.
 const INITIAL_LATENCY: Duration = Duration::from_millis(10);
@@ -36,31 +32,25 @@ const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 const TURN_LATENCIES: u32 = 7;
 /// The shortest pause between two polls, which applies to a store that responds almost at once.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// The most turns that a client waits for while none of them is taken.
-const MAX_MISSED_TURNS: u32 = 24;
-/// A transaction that took longer than this indicates a fault rather than more rivals.
-const MAX_CONGESTION: Duration = Duration::from_secs(2);
-/// The time that a whole round leaves for unknown rivals, as a multiple of the congestion.
-const BACKOFF_PER_ROUND: f64 = 2.5;
-/// The part of its backoff that a client keeps after a write, so that others can still join.
-const BACKOFF_AFTER_WRITE: f64 = 0.8;
-/// The part that it keeps after it has seen a rival write. All waiting clients thus speed up
-/// together. If only the winners did, they would pass over the others in every round.
-const BACKOFF_AFTER_RIVAL: f64 = 0.93;
-/// The part that it keeps after it was passed over. It is smaller, so this client goes first.
-const BACKOFF_AFTER_PASS: f64 = 0.6;
-/// The least that a write which passes over a client counts, as a fraction of a whole pass.
-const MIN_PASS: f64 = 0.1;
-/// The part of the latency that is left to the previous writer for its confirming read. With
-/// Paxos v1, the next write would preempt that read, whose retry would preempt a later write.
-const CONFIRMATION: f64 = 0.45;
-/// A write that takes this many times as long as usual has probably been preempted.
-const PREEMPTED_LATENCIES: u32 = 3;
+/// The longest pause, after which the store's load or the order of the writers may have changed.
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The longest that contention can delay a transaction. Cassandra gives up after at most 1.8 s by
+/// default, whereas a node that does not respond is noticed after 3 s.
+pub(super) const MAX_CONGESTION: Duration = Duration::from_millis(2500);
+/// The backoff after a failed write, as a multiple of its duration. That duration grows with the
+/// number of clients that wrote at once.
+const BACKOFF_PER_FAILURE: f64 = 2.5;
+/// The backoff of a client that starts with others, as a multiple of the duration of a poll. While
+/// their start overloads the cluster, even three writes can preempt each other until they time out.
+const BACKOFF_PER_POLL: f64 = 200.0;
+/// The part of the backoff that remains after any client's write. If only the writers sped up, they
+/// would pass over the others.
+const BACKOFF_AFTER_WRITE: f64 = 0.92;
+/// The part that remains after a client's second write, which shows that a whole round has passed.
+const BACKOFF_AFTER_ROUND: f64 = 0.7;
 
-/// Returns whether contention can explain a transaction that `took` this long to fail.
-///
-/// Cassandra gives up on a contended transaction after about a second. A node that does not respond
-/// takes longer to detect, and the client should then try the next one without delay.
+/// Returns whether contention can explain a transaction that `took` this long to fail. Otherwise
+/// the client should try the next node without delay.
 pub(super) fn is_congestion(took: Duration) -> bool {
     took < MAX_CONGESTION
 }
@@ -79,24 +69,18 @@ struct State {
     /// The moving average of reservation latency.
     latency: Duration,
     last_latency: Duration,
-    last_write: Option<Instant>,
-    /// When the latest write ended, whatever its outcome.
+    /// The backoff that results from conflicts and timeouts.
+    backoff: Duration,
+    /// What is left of [`BACKOFF_PER_POLL`], until this client's first write.
+    backoff_per_poll: f64,
+    last_poll: Duration,
+    /// When the current reservation began.
+    began: Instant,
+    /// When the latest attempt ended, whatever its outcome.
     last_attempt: Option<Instant>,
-    /// Whether the current reservation began right after the previous one.
     is_busy: bool,
     /// The number of conflicts and timeouts in the current reservation.
     conflicts: u32,
-    /// The time that recent conflicts and timeouts took. It grows with the number of clients that
-    /// wrote at once, so it measures contention before their tags are known.
-    congestion: Duration,
-    /// The writer that the latest poll of the current reservation showed.
-    writer: Option<Tag>,
-    /// How often rivals have passed over this client in the current reservation.
-    passes: f64,
-    /// Whether to retry at once if the current write conflicts.
-    may_retry: bool,
-    /// Whether the store seems to let transactions preempt each other, rather than queue them.
-    was_preempted: bool,
 }
 
 /// Another client that writes the row.
@@ -107,32 +91,45 @@ struct Rival {
     has_missed_turn: bool,
 }
 
+/// How much rivals have delayed the current reservation.
+pub(super) struct Contention {
+    pub(super) conflicts: u32,
+    pub(super) waited: Duration,
+}
+
 impl Default for State {
     fn default() -> Self {
         Self {
             rivals: BTreeMap::new(),
             latency: INITIAL_LATENCY,
             last_latency: Duration::MAX,
-            last_write: None,
+            backoff: Duration::ZERO,
+            backoff_per_poll: 0.0,
+            last_poll: Duration::ZERO,
+            began: Instant::now(),
             last_attempt: None,
             is_busy: false,
             conflicts: 0,
-            congestion: Duration::ZERO,
-            writer: None,
-            passes: 0.0,
-            may_retry: false,
-            was_preempted: false,
         }
     }
 }
 
 impl State {
-    /// Returns the time to leave for unknown rivals within this `distance` between tags.
-    fn backoff(&self, distance: f64) -> Duration {
-        let kept = BACKOFF_AFTER_PASS.powf(self.passes);
-        let backoff = self.congestion.mul_f64(BACKOFF_PER_ROUND * distance * kept);
+    fn is_alone(&self) -> bool {
+        self.rivals.is_empty() && self.backoff.is_zero()
+    }
+
+    /// Returns the time to leave for unknown rivals between `writer` and `own`.
+    fn backoff_between(&self, writer: Tag, own: Tag) -> Duration {
+        let whole = self.backoff.max(self.last_poll.mul_f64(self.backoff_per_poll));
+        let share = whole.min(max_backoff()).mul_f64(writer.distance_to(own));
         // A very short delay is not worth another poll.
-        backoff.saturating_sub(self.latency / 4)
+        share.saturating_sub(self.latency / 4)
+    }
+
+    fn shorten_backoff(&mut self, kept: f64) {
+        self.backoff = self.backoff.mul_f64(kept);
+        self.backoff_per_poll *= kept;
     }
 
     /// Returns how long a rival may take for its turn.
@@ -140,58 +137,24 @@ impl State {
         self.latency * TURN_LATENCIES
     }
 
-    /// Returns how long to sleep through the turns of the rivals `ahead`. The client wakes a little
-    /// before the last of them, and then polls twice per write.
-    fn poll_interval(&self, ahead: u32) -> Duration {
-        let earlier_writes = f64::from(ahead.saturating_sub(1));
-        self.latency.mul_f64(0.9 * earlier_writes).max(self.latency / 2).max(MIN_POLL_INTERVAL)
-    }
-
-    /// Counts the known rivals whose turns come between those of `writer` and `own`.
+    /// Counts the known rivals to wait for between `writer` and `own`. Those that a new client has
+    /// seen have probably got what they came for.
     fn rivals_ahead(&self, writer: Tag, own: Tag) -> u32 {
-        let ahead = self.rivals.keys().filter(|tag| is_between(writer, **tag, own));
+        let ahead = self.rivals.keys().filter(|tag| self.is_busy && is_between(writer, **tag, own));
         u32::try_from(ahead.count()).unwrap_or(u32::MAX)
     }
 
-    /// Records that those rivals have missed their turns.
-    fn skip_rivals_ahead(&mut self, writer: Tag, own: Tag) {
+    /// Records that the rivals between `writer` and `own` have missed their turns.
+    fn skip_rivals(&mut self, writer: Tag, own: Tag) {
         self.rivals.retain(|tag, rival| {
             !is_between(writer, *tag, own) || !std::mem::replace(&mut rival.has_missed_turn, true)
         });
     }
 
-    /// Records the writer that a poll has shown, and returns whether it has just replaced another.
-    fn follow(&mut self, writer: Tag, own: Tag) -> bool {
-        let previous = self.writer.replace(writer).filter(|previous| *previous != writer);
-        let Some(previous) = previous else { return false };
-        self.congestion = self.congestion.mul_f64(BACKOFF_AFTER_RIVAL);
-
-        // Two neighbors that write in the wrong order seem to pass over everyone else. So long a
-        // step counts little, or all clients would shorten their backoff at once.
-        if is_between(previous, own, writer) {
-            self.passes += (1.0 - previous.distance_to(writer)).max(MIN_PASS);
-        }
-        true
-    }
-
-    /// Returns how long a reservation waits before it writes out of turn. That is the last resort,
-    /// because it disturbs the order for everyone.
-    fn max_wait(&self) -> Duration {
-        let rivals = u32::try_from(self.rivals.len()).unwrap_or(u32::MAX);
-        self.turn() * (rivals + 4) + 24 * self.congestion
-    }
-
-    /// Records a transaction that `took` this long without success, and the resulting `congestion`.
-    fn fail(&mut self, took: Duration, congestion: Duration) {
+    /// Records a failed write, and the resulting `backoff`.
+    fn fail(&mut self, backoff: Duration) {
         self.conflicts = self.conflicts.saturating_add(1);
-        self.last_attempt = Some(Instant::now());
-
-        // Many clients wrote at once again, so this one needs its full backoff.
-        if took > (self.congestion / 2).max(self.turn()) {
-            self.passes = 0.0;
-            self.may_retry = false;
-        }
-        self.congestion = congestion.min(MAX_CONGESTION);
+        self.backoff = backoff.min(max_backoff());
     }
 }
 
@@ -199,7 +162,7 @@ impl Turns {
     /// Returns turns for a key, which many clients use but rarely at the same time.
     ///
     /// A single conflict then means a stale value rather than contention. The client waits only
-    /// after two conflicts in a row, or if it writes without a pause.
+    /// after two conflicts in a row, or if it is busy.
     pub(crate) fn eager() -> Self {
         Self { is_eager: true, ..Self::default() }
     }
@@ -208,26 +171,33 @@ impl Turns {
         self.is_eager && !state.is_busy && state.conflicts < 2
     }
 
+    /// Records that `node` wrote the row while this client was starting, so more may follow.
+    pub(super) fn started_with(&self, node: Uuid, rng: &ClientRng) {
+        self.saw(node, rng);
+        lock(&self.state).backoff_per_poll = BACKOFF_PER_POLL;
+    }
+
     /// Records the start of a reservation.
     pub(crate) fn begin(&self) {
         let mut state = lock(&self.state);
         state.rivals.retain(|_, rival| rival.seen.elapsed() < RIVAL_EXPIRY);
 
-        let since = |time: Option<Instant>| time.map_or(Duration::MAX, |time| time.elapsed());
-        state.is_busy = since(state.last_write) < 2 * state.latency;
+        let pause = state.last_attempt.map_or(Duration::MAX, |time| time.elapsed());
+        state.is_busy = pause < 2 * state.latency;
 
         // Clients that have all timed out have seen no rivals yet, but still need their backoff.
-        let is_alone = state.rivals.is_empty() && state.congestion < state.turn();
-        let has_paused = !state.is_busy && since(state.last_attempt) > state.congestion;
-        if is_alone || has_paused {
-            state.congestion = Duration::ZERO;
+        let is_alone = state.rivals.is_empty() && state.backoff < state.turn();
+        if is_alone || pause > state.backoff {
+            state.backoff = Duration::ZERO;
         }
 
-        state.was_preempted &= !is_alone;
+        state.began = Instant::now();
         state.conflicts = 0;
-        state.writer = None;
-        state.passes = 0.0;
-        state.may_retry = false;
+    }
+
+    /// Records the end of an attempt, including the steps of the store's protection.
+    pub(super) fn end_attempt(&self) {
+        lock(&self.state).last_attempt = Some(Instant::now());
     }
 
     /// Records that `node` wrote the row.
@@ -236,26 +206,36 @@ impl Turns {
         if node.is_nil() || tag == rng.tag() {
             return;
         }
-        let rivals = &mut lock(&self.state).rivals;
-        if rivals.len() < MAX_RIVALS || rivals.contains_key(&tag) {
-            rivals.insert(tag, Rival { seen: Instant::now(), has_missed_turn: false });
-        }
+
+        let mut state = lock(&self.state);
+        let rival = Rival { seen: Instant::now(), has_missed_turn: false };
+        let earlier = state.rivals.insert(tag, rival);
+        let is_second_write = earlier.is_some_and(|earlier| earlier.seen >= state.began);
+        state.shorten_backoff(if is_second_write {
+            BACKOFF_AFTER_ROUND
+        } else {
+            BACKOFF_AFTER_WRITE
+        });
+    }
+
+    /// Records the duration of a poll.
+    pub(super) fn polled(&self, took: Duration) {
+        lock(&self.state).last_poll = took;
     }
 
     /// Records a conflict and its latency.
     pub(crate) fn lost(&self, took: Duration) {
         let mut state = lock(&self.state);
-        let congestion = state.congestion.max(took);
-        state.fail(took, congestion);
+        let backoff = state.backoff.max(took.mul_f64(BACKOFF_PER_FAILURE));
+        state.fail(backoff);
     }
 
     /// Records a write without an outcome. Timeouts add up, because the store ends each after the
     /// same time, however many clients contend.
     pub(crate) fn timed_out(&self, took: Duration) {
         let mut state = lock(&self.state);
-        let congestion = state.congestion + took;
-        state.fail(took, congestion);
-        state.was_preempted = true;
+        let backoff = state.backoff + took.mul_f64(BACKOFF_PER_FAILURE);
+        state.fail(backoff);
     }
 
     /// Returns whether a transaction that `took` this long has outlasted the client's turn.
@@ -268,16 +248,12 @@ impl Turns {
         let mut state = lock(&self.state);
         if self.skips_turns(&state) {
             state.rivals.clear();
-            state.congestion = Duration::ZERO;
+            state.backoff = Duration::ZERO;
         }
 
-        // During congestion, a queue would explain a slow write just as well.
-        let is_outlier = took / PREEMPTED_LATENCIES > state.latency.max(state.last_latency);
-        state.was_preempted |= is_outlier && state.congestion < state.latency;
-
-        state.congestion = state.congestion.mul_f64(BACKOFF_AFTER_WRITE);
-        state.last_write = Some(Instant::now());
-        state.last_attempt = state.last_write;
+        let kept = if state.is_busy { BACKOFF_AFTER_ROUND } else { BACKOFF_AFTER_WRITE };
+        state.shorten_backoff(kept);
+        state.backoff_per_poll = 0.0;
 
         // A round yields only one sample, so adapt quickly. But a fault or a preemption may have
         // inflated it, and a client that overestimates the latency sleeps through its turn.
@@ -289,15 +265,13 @@ impl Turns {
     /// Returns whether this client must poll the row before it writes.
     pub(crate) fn is_contended(&self) -> bool {
         let state = lock(&self.state);
-        let is_alone = state.rivals.is_empty() && state.congestion.is_zero();
-        !is_alone && !self.skips_turns(&state)
+        !state.is_alone() && !self.skips_turns(&state)
     }
 
     /// Returns whether this client has itself written `node`, and knows of no rivals. Its timeouts then
     /// suggest a fault, which waiting for a turn would only prolong.
     pub(crate) fn is_alone(&self, node: Uuid, rng: &ClientRng) -> bool {
-        let state = lock(&self.state);
-        Tag::of(node) == rng.tag() && state.rivals.is_empty() && state.congestion.is_zero()
+        Tag::of(node) == rng.tag() && lock(&self.state).is_alone()
     }
 
     /// Returns whether no other client's turn comes between the write of `node` and this client's.
@@ -305,61 +279,54 @@ impl Turns {
         let state = lock(&self.state);
         let writer = Tag::of(node);
         state.rivals_ahead(writer, rng.tag()) == 0
-            && state.backoff(writer.distance_to(rng.tag())).is_zero()
+            && state.backoff_between(writer, rng.tag()).is_zero()
     }
 
-    /// Returns the delay before the next poll, or `None` if this client may write now.
-    ///
-    /// The row has shown the tag `writer` for the time `unchanged`, and the reservation has
-    /// `waited` in total.
+    /// Returns the delay so far if rivals, and not an outage, are holding up the reservation.
+    pub(super) fn contention(&self) -> Option<Contention> {
+        let state = lock(&self.state);
+        let waited = state.began.elapsed();
+
+        // A rival's recent write shows that the store works. But if many clients start together,
+        // they can all time out.
+        let is_recent = |rival: &Rival| rival.seen.elapsed() < waited / 2;
+        let has_failed_start = state.backoff_per_poll > 0.0 && state.conflicts > 0;
+        let is_contended = state.rivals.values().any(is_recent) || has_failed_start;
+        is_contended.then_some(Contention { conflicts: state.conflicts, waited })
+    }
+
+    /// Returns the delay before the next poll, or `None` if this client may write now. The row has
+    /// shown the tag `writer` for the time `unchanged`.
     pub(crate) fn next_poll(
         &self,
         writer: Tag,
         unchanged: Duration,
-        waited: Duration,
         rng: &ClientRng,
     ) -> Option<Duration> {
         let mut state = lock(&self.state);
+        let ahead = state.rivals_ahead(writer, rng.tag());
+        let backoff = state.backoff_between(writer, rng.tag());
 
-        // The previous call has allowed one immediate retry; see the end of this function.
-        if std::mem::take(&mut state.may_retry) {
+        let due = backoff + (state.turn() * ahead).min(MAX_CONGESTION);
+        if unchanged >= due {
+            if ahead > 0 {
+                state.skip_rivals(writer, rng.tag());
+            }
             return None;
         }
 
-        // Clients write in the order of their tags. This one is due once the known rivals between
-        // `writer` and itself have had time for their turns, plus a backoff for unknown rivals.
-        let own = rng.tag();
-        let has_just_written = state.follow(writer, own);
-        let ahead = state.rivals_ahead(writer, own);
-        let backoff = state.backoff(writer.distance_to(own));
-
-        // After a pause, the rivals that this client remembers have probably gone.
-        let expects_rivals = state.is_busy || state.congestion > state.turn();
-        let turns = ahead.min(if expects_rivals { MAX_MISSED_TURNS } else { 1 });
-        let due = backoff + state.turn() * turns;
-
-        // Where transactions preempt each other, leave the writer time to read its write back.
-        let confirmation = state.latency.mul_f64(CONFIRMATION);
-        if has_just_written && state.was_preempted && due < confirmation {
-            return Some(confirmation);
-        }
-
-        // Write if the rivals ahead have missed their turns or, as a last resort, after too long a
-        // wait.
-        if unchanged >= due {
-            state.skip_rivals_ahead(writer, own);
-        } else if waited <= state.max_wait() {
-            // Polls take capacity from the writers, so poll less often the longer one is stuck.
-            let delay = state.poll_interval(ahead).max(unchanged / 4) + backoff / 2;
-            let jitter = 0.8 + 0.4 * rng.fraction();
-            return Some(delay.mul_f64(jitter).min(due.saturating_sub(unchanged)));
-        }
-
-        // A rival that has written in this client's turn is unaware of this client, and may write
-        // now as well. If that causes a conflict, retry without waiting for another round.
-        state.may_retry = state.passes.round() > 0.0;
-        None
+        // Polls take capacity from the writers. So sleep until the last rival ahead can begin, then
+        // poll twice per write, and less often the longer the row is unchanged.
+        let until_last_rival = state.latency * ahead.saturating_sub(1);
+        let delay = until_last_rival.max(state.latency / 2).max(unchanged / 4) + backoff / 2;
+        let jitter = 1.0 - rng.fraction() / 3.0;
+        let delay = delay.clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL).mul_f64(jitter);
+        Some(delay.min(due.saturating_sub(unchanged)))
     }
+}
+
+fn max_backoff() -> Duration {
+    MAX_CONGESTION.mul_f64(BACKOFF_PER_FAILURE)
 }
 
 /// Returns whether `tag` comes after `first` and before `last`, wrapping around after the highest.
@@ -369,9 +336,12 @@ fn is_between(first: Tag, tag: Tag, last: Tag) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use tokio::time::advance;
+
     use super::*;
     use crate::runtime::OsEntropy;
-    use std::sync::Arc;
 
     const ZERO: Duration = Duration::ZERO;
     const TURN: Duration = INITIAL_LATENCY.saturating_mul(TURN_LATENCIES);
@@ -380,27 +350,40 @@ mod tests {
         ClientRng::with_tag([tag; 6], Arc::new(OsEntropy))
     }
 
+    fn write_of(tag: u8) -> Uuid {
+        client(tag).attempt().unwrap()
+    }
+
     /// Returns the turns of a client that has just written and has seen these rivals.
     fn busy(own: &ClientRng, rivals: &[u8]) -> Turns {
         let turns = Turns::default();
-        turns.won(INITIAL_LATENCY);
+        turns.end_attempt();
         for rival in rivals {
-            turns.saw(client(*rival).attempt().unwrap(), own);
+            turns.saw(write_of(*rival), own);
         }
         turns.begin();
         turns
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_writes_after_the_rival_before_it() {
+    async fn a_busy_client_writes_after_the_rival_before_it() {
         for (own, before) in [(1, 6), (3, 2), (7, 6)] {
             let rng = client(own);
             let turns = busy(&rng, &[2, 4, 6]);
             for writer in [2, 4, 6, own] {
-                let poll = turns.next_poll(client(writer).tag(), ZERO, ZERO, &rng);
+                let poll = turns.next_poll(client(writer).tag(), ZERO, &rng);
                 assert_eq!(poll.is_none(), writer == before, "{own} after {writer}");
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_pause_a_client_waits_for_no_known_rival() {
+        let own = client(3);
+        let turns = busy(&own, &[1, 2]);
+        advance(TURN).await;
+        turns.begin();
+        assert_eq!(turns.next_poll(own.tag(), ZERO, &own), None);
     }
 
     #[tokio::test(start_paused = true)]
@@ -408,12 +391,12 @@ mod tests {
         let own = client(3);
         let turns = busy(&own, &[1, 2, 4]);
         for _ in 0..2 {
-            assert!(turns.next_poll(client(4).tag(), TURN, TURN, &own).is_some());
-            assert_eq!(turns.next_poll(client(4).tag(), 2 * TURN, 2 * TURN, &own), None);
+            assert!(turns.next_poll(client(4).tag(), TURN, &own).is_some());
+            assert_eq!(turns.next_poll(client(4).tag(), 2 * TURN, &own), None);
         }
-        assert_eq!(turns.next_poll(client(4).tag(), ZERO, ZERO, &own), None);
+        assert_eq!(turns.next_poll(client(4).tag(), ZERO, &own), None);
         assert!(turns.is_contended());
-        tokio::time::advance(RIVAL_EXPIRY).await;
+        advance(RIVAL_EXPIRY).await;
         turns.begin();
         assert!(!turns.is_contended());
     }
@@ -425,89 +408,83 @@ mod tests {
         assert!(!turns.is_contended());
         turns.lost(Duration::from_secs(100));
         assert!(turns.is_contended());
-        assert!(turns.next_poll(own.tag(), ZERO, ZERO, &own).is_some());
-        assert_eq!(turns.next_poll(own.tag(), 3 * MAX_CONGESTION, ZERO, &own), None);
-        tokio::time::advance(2 * MAX_CONGESTION).await;
+        assert!(turns.next_poll(own.tag(), ZERO, &own).is_some());
+        assert_eq!(turns.next_poll(own.tag(), max_backoff(), &own), None);
+        advance(2 * max_backoff()).await;
         turns.begin();
         assert!(!turns.is_contended());
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn after_a_conflict_the_client_nearest_to_the_writer_goes_first() {
+    #[test]
+    fn after_a_conflict_the_client_nearest_to_the_writer_goes_first() {
         let may_write = [250, 50, 150].map(client).map(|own| {
             let turns = Turns::default();
             turns.lost(TURN);
-            [1, 2].map(|n| turns.next_poll(client(180).tag(), n * TURN, ZERO, &own).is_none())
+            [1, 2].map(|n| turns.next_poll(client(180).tag(), n * TURN, &own).is_none())
         });
         assert_eq!(may_write, [[true, true], [false, true], [false, false]]);
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_client_that_was_passed_over_retries_once() {
-        let own = client(3);
-        let turns = busy(&own, &[1, 2, 4]);
-        let may_write = |writer| turns.next_poll(client(writer).tag(), ZERO, ZERO, &own).is_none();
-        assert_eq!([2, 4, 2, 4, 1].map(may_write), [true, false, true, true, false]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn after_a_preemption_the_previous_writer_has_time_to_confirm_its_write() {
-        let own = client(3);
-        let turns = busy(&own, &[1, 2]);
-        turns.won(TURN);
-        turns.next_poll(client(1).tag(), ZERO, ZERO, &own);
-
-        let delay = turns.next_poll(client(2).tag(), ZERO, ZERO, &own).unwrap();
-        assert_eq!(turns.next_poll(client(2).tag(), delay, delay, &own), None);
+    #[test]
+    fn a_client_that_starts_with_others_waits_while_polls_are_slow() {
+        let own = client(128);
+        let turns = Turns::default();
+        turns.started_with(write_of(1), &own);
+        let may_write = [40, 2].map(|poll_ms| {
+            turns.polled(Duration::from_millis(poll_ms));
+            turns.next_poll(client(1).tag(), Duration::from_secs(1), &own).is_none()
+        });
+        assert_eq!(may_write, [false, true]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn timeouts_add_up_and_outlast_a_failed_reservation() {
         let turns = Turns::default();
         turns.timed_out(TURN);
+        let first = lock(&turns.state).backoff;
         turns.timed_out(TURN);
+        turns.end_attempt();
         turns.begin();
-        assert_eq!(lock(&turns.state).congestion, 2 * TURN);
+        assert_eq!(lock(&turns.state).backoff, 2 * first);
     }
 
     #[test]
-    fn neighbors_that_write_in_the_wrong_order_hardly_shorten_the_backoff() {
-        let backoff_after = |writers: [u8; 2]| {
-            let mut state = State { congestion: MAX_CONGESTION, ..State::default() };
+    fn a_waiting_client_speeds_up_as_rivals_write_and_more_if_they_write_again() {
+        let backoff_after = |writers: &[u8]| {
+            let turns = Turns::default();
+            turns.lost(TURN);
             for writer in writers {
-                state.follow(client(writer).tag(), client(100).tag());
+                turns.saw(write_of(*writer), &client(100));
             }
-            state.backoff(1.0)
+            lock(&turns.state).backoff
         };
-        let full = backoff_after([1, 2]);
-        assert!(backoff_after([2, 1]) > full * 9 / 10);
-        assert!(backoff_after([99, 101]) < full * 2 / 3);
-    }
-
-    #[test]
-    fn a_waiting_client_speeds_up_as_its_rivals_write() {
-        let mut state = State { congestion: MAX_CONGESTION, ..State::default() };
-        let initial = state.backoff(1.0);
-        for writer in 1..=16 {
-            state.follow(client(writer).tag(), client(100).tag());
-        }
-        assert!(state.backoff(1.0) < initial / 2);
-    }
-
-    #[test]
-    fn a_client_pauses_between_polls_of_a_store_without_latency() {
-        let state = State { latency: ZERO, ..State::default() };
-        assert!(!state.poll_interval(1).is_zero());
+        assert!(backoff_after(&[1, 2, 3]) < backoff_after(&[]));
+        assert!(backoff_after(&[1, 2, 1]) < backoff_after(&[1, 2, 3]));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn latency_outliers_are_clamped_and_rivals_are_bounded() {
-        let (turns, own) = (Turns::default(), client(1));
+    async fn a_client_pauses_between_polls_of_a_store_without_latency() {
+        let own = client(3);
+        let turns = busy(&own, &[1, 2]);
+        lock(&turns.state).latency = MIN_POLL_INTERVAL / 10;
+        assert!(turns.next_poll(own.tag(), ZERO, &own).unwrap() > MIN_POLL_INTERVAL / 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_outage_after_a_conflict_is_not_contention() {
+        let turns = Turns::default();
+        advance(TURN).await;
+        turns.lost(TURN);
+        turns.saw(write_of(1), &client(2));
+        assert!(turns.contention().is_some());
+        advance(MAX_CONGESTION).await;
+        assert!(turns.contention().is_none());
+    }
+
+    #[test]
+    fn latency_outliers_are_clamped() {
+        let turns = Turns::default();
         turns.won(Duration::from_secs(100));
         assert!(lock(&turns.state).latency < 3 * INITIAL_LATENCY);
-        for _ in 0..MAX_RIVALS + 10 {
-            turns.saw(Uuid::new_v4(), &own);
-        }
-        assert_eq!(lock(&turns.state).rivals.len(), MAX_RIVALS);
     }
 }

@@ -92,11 +92,14 @@ impl<'a> Timeout<'a> {
             return Ok(());
         }
 
-        // The cause is the last failure or an ongoing outage.
-        let state = &self.protocol.state;
-        let outage = || Some(self.protocol.handle.unavailable(self.protocol.current_outage()?));
-        let cause = self.last.take().or_else(outage);
-        let sequence = state.sequence.clone();
+        // The cause is the last failure, an ongoing outage or contention.
+        let protocol = self.protocol;
+        let ongoing = || match protocol.current_outage() {
+            Some(outage) => Some(protocol.explain_contention(protocol.handle.unavailable(outage))),
+            None => protocol.contended(),
+        };
+        let cause = self.last.take().or_else(ongoing);
+        let sequence = protocol.name().clone();
         let waited = self.began.elapsed();
         Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
