@@ -101,7 +101,8 @@ fn examples_that_need_no_cluster_work_as_printed() {
         let help = env.ok(&[command, "--help"]);
         let lines = help.split_once("Examples:\n").unwrap().1.lines();
         let examples = lines.map_while(|line| line.strip_prefix("  lseq ")?.split("  ").next());
-        let local: Vec<_> = examples.filter(|line| !line.contains("://")).collect();
+        let needs_cluster = |line: &str| line.contains("://") || line.contains("--column");
+        let local: Vec<_> = examples.filter(|line| !needs_cluster(line)).collect();
         assert!(!local.is_empty(), "{help}");
         for example in local {
             env.ok(&example.split(' ').collect::<Vec<_>>());
