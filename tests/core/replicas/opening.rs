@@ -1,6 +1,7 @@
 //! Quorum reads open a healthy sequence, and no other (S40).
 
 use lamport_seq::StopCause;
+use test_support::outage::Databases;
 use test_support::{assert_matches, stop_cause};
 use uuid::Uuid;
 
@@ -8,7 +9,7 @@ use super::*;
 
 /// Returns a function that connects to `cluster`, after giving that a watermark store.
 async fn with_watermark_store(cluster: &Cluster) -> impl Fn() -> StoreHandle {
-    let options = WatermarkOptions::default().independent(Arc::new(MemoryStore::new()));
+    let options = Databases::undeclared().options();
     let connect = move || cluster.connect().with_watermarks(options.clone());
     declare(&Catalog::new(&connect()), Declaration::Independent).await.unwrap();
     connect
