@@ -15,7 +15,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{self, Arc};
+use std::sync::{self, Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Semaphore};
@@ -77,6 +77,8 @@ struct Inner {
     guard: Guard,
     recoveries: Recoveries,
     created: Instant,
+    /// How long it took to connect before that, if known.
+    connect_time: OnceLock<Duration>,
     restore: Mutex<Restore>,
     recover: Recover,
     tasks: Tasks,
@@ -159,6 +161,7 @@ impl StoreHandle {
                 recoveries: Recoveries::new(clock.clone()),
                 restore: Mutex::default(),
                 created: Instant::now(),
+                connect_time: OnceLock::new(),
                 recover,
                 tasks,
                 health: sync::Mutex::default(),
@@ -458,9 +461,13 @@ impl StoreHandle {
         watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
     }
 
-    /// Returns the time since this handle was created.
+    /// Returns the time since the client began to connect.
     pub(crate) fn age(&self) -> Duration {
-        self.0.created.elapsed()
+        self.0.created.elapsed() + self.0.connect_time.get().copied().unwrap_or_default()
+    }
+
+    pub(crate) fn set_connect_time(&self, time: Duration) {
+        self.0.connect_time.get_or_init(|| time);
     }
 
     /// Returns the clock that times leases.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use super::turns::MAX_CONGESTION;
+use super::turns::max_backoff;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::runtime::{Tag, boxed};
@@ -27,7 +27,7 @@ impl Protocol {
         let written = Duration::from_micros(written_us.try_into().unwrap_or(0));
         let age = self.handle.clock().time_of_day().abs_diff(written);
 
-        if age < self.handle.age().min(MAX_CONGESTION) && !row.timestamp.node.is_nil() {
+        if age < self.handle.age().min(max_backoff()) && !row.timestamp.node.is_nil() {
             self.turns.started_with(row.timestamp.node, &self.rng);
         }
     }
@@ -90,7 +90,13 @@ impl Protocol {
     fn max_wait_for_turn(&self, retry: &Retry) -> Duration {
         // The share is random, because clients that started together would all write at once again.
         let share = 0.4 + 0.4 * self.rng.fraction();
-        retry.remaining().mul_f64(share)
+        let remaining = retry.remaining();
+        let wait = remaining.mul_f64(share);
+
+        // A write out of turn often conflicts, so a call that is late needs time for several. But
+        // if a whole fleet is late, more writes only cause more timeouts.
+        let is_late = retry.waited() > remaining;
+        if is_late && !self.turns.is_starting() { wait / 3 } else { wait }
     }
 
     /// Returns whether the store can be polled without a transaction.

@@ -8,8 +8,8 @@
 //!
 //! - For those that it has not seen, it leaves a share of its *backoff*, in proportion to the
 //!   distance between the tags. Conflicts and timeouts raise the backoff, and progress lowers it.
-//! - If it is *busy*, that is, reserves without a pause, it also waits for those that it has seen.
-//!   It would otherwise keep winning, because it knows the row's value and meets no conflict.
+//! - For each one that it has seen, it leaves a whole turn. The last winner would otherwise keep
+//!   winning, because it knows the row's value and meets no conflict.
 //!
 //! Turns only delay writes. Uniqueness does not depend on them.
 
@@ -36,18 +36,19 @@ const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest that contention can delay a transaction. Cassandra gives up after at most 1.8 s by
 /// default, whereas a node that does not respond is noticed after 3 s.
-pub(super) const MAX_CONGESTION: Duration = Duration::from_millis(2500);
+const MAX_CONGESTION: Duration = Duration::from_millis(2500);
 /// The backoff after a failed write, as a multiple of its duration. That duration grows with the
 /// number of clients that wrote at once.
 const BACKOFF_PER_FAILURE: f64 = 2.5;
 /// The backoff of a client that starts with others, as a multiple of the duration of a poll. While
 /// their start overloads the cluster, even three writes can preempt each other until they time out.
-const BACKOFF_PER_POLL: f64 = 200.0;
-/// The part of the backoff that remains after any client's write. If only the writers sped up, they
+const BACKOFF_PER_POLL: f64 = 500.0;
+/// The part of the backoff that remains after a rival's write. If only the writers sped up, they
 /// would pass over the others.
-const BACKOFF_AFTER_WRITE: f64 = 0.92;
-/// The part that remains after a client's second write, which shows that a whole round has passed.
-const BACKOFF_AFTER_ROUND: f64 = 0.7;
+const BACKOFF_AFTER_WRITE: f64 = 0.9;
+/// The part that remains after a whole round, which ends with this client's write or with a rival's
+/// second one.
+const BACKOFF_AFTER_ROUND: f64 = 0.75;
 
 /// Returns whether contention can explain a transaction that `took` this long to fail. Otherwise
 /// the client should try the next node without delay.
@@ -68,7 +69,8 @@ struct State {
     rivals: BTreeMap<Tag, Rival>,
     /// The moving average of reservation latency.
     latency: Duration,
-    last_latency: Duration,
+    /// `None` until this client has written.
+    last_latency: Option<Duration>,
     /// The backoff that results from conflicts and timeouts.
     backoff: Duration,
     /// What is left of [`BACKOFF_PER_POLL`], until this client's first write.
@@ -78,6 +80,7 @@ struct State {
     began: Instant,
     /// When the latest attempt ended, whatever its outcome.
     last_attempt: Option<Instant>,
+    /// Whether the current reservation began right after the previous one.
     is_busy: bool,
     /// The number of conflicts and timeouts in the current reservation.
     conflicts: u32,
@@ -102,7 +105,7 @@ impl Default for State {
         Self {
             rivals: BTreeMap::new(),
             latency: INITIAL_LATENCY,
-            last_latency: Duration::MAX,
+            last_latency: None,
             backoff: Duration::ZERO,
             backoff_per_poll: 0.0,
             last_poll: Duration::ZERO,
@@ -115,6 +118,10 @@ impl Default for State {
 }
 
 impl State {
+    fn is_starting(&self) -> bool {
+        self.backoff_per_poll > 0.0
+    }
+
     fn is_alone(&self) -> bool {
         self.rivals.is_empty() && self.backoff.is_zero()
     }
@@ -122,7 +129,7 @@ impl State {
     /// Returns the time to leave for unknown rivals between `writer` and `own`.
     fn backoff_between(&self, writer: Tag, own: Tag) -> Duration {
         let whole = self.backoff.max(self.last_poll.mul_f64(self.backoff_per_poll));
-        let share = whole.min(max_backoff()).mul_f64(writer.distance_to(own));
+        let share = whole.mul_f64(writer.distance_to(own));
         // A very short delay is not worth another poll.
         share.saturating_sub(self.latency / 4)
     }
@@ -137,10 +144,13 @@ impl State {
         self.latency * TURN_LATENCIES
     }
 
-    /// Counts the known rivals to wait for between `writer` and `own`. Those that a new client has
-    /// seen have probably got what they came for.
+    /// Counts the known rivals to wait for between `writer` and `own`. While a fleet starts, those
+    /// that were seen have their first block, and need no other turn soon.
     fn rivals_ahead(&self, writer: Tag, own: Tag) -> u32 {
-        let ahead = self.rivals.keys().filter(|tag| self.is_busy && is_between(writer, **tag, own));
+        if self.is_starting() {
+            return 0;
+        }
+        let ahead = self.rivals.keys().filter(|tag| is_between(writer, **tag, own));
         u32::try_from(ahead.count()).unwrap_or(u32::MAX)
     }
 
@@ -162,7 +172,7 @@ impl Turns {
     /// Returns turns for a key, which many clients use but rarely at the same time.
     ///
     /// A single conflict then means a stale value rather than contention. The client waits only
-    /// after two conflicts in a row, or if it is busy.
+    /// after two conflicts in a row, or if it writes without a pause.
     pub(crate) fn eager() -> Self {
         Self { is_eager: true, ..Self::default() }
     }
@@ -177,6 +187,11 @@ impl Turns {
         lock(&self.state).backoff_per_poll = BACKOFF_PER_POLL;
     }
 
+    /// Returns whether this client has [started with others](Self::started_with), and has yet to win.
+    pub(super) fn is_starting(&self) -> bool {
+        lock(&self.state).is_starting()
+    }
+
     /// Records the start of a reservation.
     pub(crate) fn begin(&self) {
         let mut state = lock(&self.state);
@@ -189,6 +204,11 @@ impl Turns {
         let is_alone = state.rivals.is_empty() && state.backoff < state.turn();
         if is_alone || pause > state.backoff {
             state.backoff = Duration::ZERO;
+        }
+
+        // The other clients' start is long over.
+        if state.rivals.is_empty() {
+            state.backoff_per_poll = 0.0;
         }
 
         state.began = Instant::now();
@@ -251,13 +271,12 @@ impl Turns {
             state.backoff = Duration::ZERO;
         }
 
-        let kept = if state.is_busy { BACKOFF_AFTER_ROUND } else { BACKOFF_AFTER_WRITE };
-        state.shorten_backoff(kept);
+        state.shorten_backoff(BACKOFF_AFTER_ROUND);
         state.backoff_per_poll = 0.0;
 
         // A round yields only one sample, so adapt quickly. But a fault or a preemption may have
         // inflated it, and a client that overestimates the latency sleeps through its turn.
-        let previous = std::mem::replace(&mut state.last_latency, took);
+        let previous = state.last_latency.replace(took).unwrap_or(took);
         let sample = took.min(previous).min(state.latency * 4);
         state.latency = (state.latency + sample) / 2;
     }
@@ -290,7 +309,7 @@ impl Turns {
         // A rival's recent write shows that the store works. But if many clients start together,
         // they can all time out.
         let is_recent = |rival: &Rival| rival.seen.elapsed() < waited / 2;
-        let has_failed_start = state.backoff_per_poll > 0.0 && state.conflicts > 0;
+        let has_failed_start = state.is_starting() && state.conflicts > 0;
         let is_contended = state.rivals.values().any(is_recent) || has_failed_start;
         is_contended.then_some(Contention { conflicts: state.conflicts, waited })
     }
@@ -307,7 +326,10 @@ impl Turns {
         let ahead = state.rivals_ahead(writer, rng.tag());
         let backoff = state.backoff_between(writer, rng.tag());
 
-        let due = backoff + (state.turn() * ahead).min(MAX_CONGESTION);
+        // After a pause, the rivals that this client remembers have probably gone.
+        let expects_rivals = state.is_busy || state.backoff > state.turn();
+        let turns = if expects_rivals { ahead } else { ahead.min(1) };
+        let due = backoff + (state.turn() * turns).min(MAX_CONGESTION);
         if unchanged >= due {
             if ahead > 0 {
                 state.skip_rivals(writer, rng.tag());
@@ -325,7 +347,8 @@ impl Turns {
     }
 }
 
-fn max_backoff() -> Duration {
+/// Returns the limit of the backoff after failures.
+pub(super) fn max_backoff() -> Duration {
     MAX_CONGESTION.mul_f64(BACKOFF_PER_FAILURE)
 }
 
@@ -357,6 +380,7 @@ mod tests {
     /// Returns the turns of a client that has just written and has seen these rivals.
     fn busy(own: &ClientRng, rivals: &[u8]) -> Turns {
         let turns = Turns::default();
+        turns.won(INITIAL_LATENCY);
         turns.end_attempt();
         for rival in rivals {
             turns.saw(write_of(*rival), own);
@@ -377,13 +401,12 @@ mod tests {
         }
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn after_a_pause_a_client_waits_for_no_known_rival() {
+    #[test]
+    fn a_client_that_starts_with_others_waits_for_no_known_rival() {
         let own = client(3);
-        let turns = busy(&own, &[1, 2]);
-        advance(TURN).await;
-        turns.begin();
-        assert_eq!(turns.next_poll(own.tag(), ZERO, &own), None);
+        let turns = Turns::default();
+        turns.started_with(write_of(2), &own);
+        assert_eq!(turns.next_poll(client(1).tag(), ZERO, &own), None);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,4 +1,7 @@
 //! Clients that share a row take turns. All times are simulated.
+//!
+//! These stores are faster under contention than a cluster, so they show fairness, but no rate.
+//! `cargo xtask bench fleet` and `lseq bench` measure that.
 
 mod paxos_v1;
 
@@ -8,14 +11,15 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{Change, Row, Store, StoreFuture, Swapped};
+use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{Catalog, Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
 use test_support::outage::{Databases, Link};
-use test_support::{Intercepted, Interceptor, StoreResult};
+use test_support::{Intercepted, Interceptor, StoreResult, assert_contains};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
+use uuid::Uuid;
 
 use self::paxos_v1::PaxosV1;
 
@@ -125,7 +129,7 @@ async fn clients_that_start_at_once_take_turns() {
         for _ in 0..count {
             clients.push(store.client(is_strict).await);
         }
-        let (began, round) = (Instant::now(), RESERVATION * count);
+        let round = RESERVATION * count;
         // The order is not settled until the clients have seen each other's tags.
         let first = longest_wait(&clients).await;
         let conflicts: u64 = clients.iter().map(|client| client.statistics().conflicts).sum();
@@ -133,9 +137,6 @@ async fn clients_that_start_at_once_take_turns() {
         assert!(first < 6 * round, "{count} clients waited up to {first:?} at the start");
         let later = longest_wait(&clients).await;
         assert!(later < 2 * round, "{count} clients waited up to {later:?}");
-        let reservations: u64 = clients.iter().map(|client| client.statistics().reservations).sum();
-        let used = RESERVATION * u32::try_from(reservations).unwrap();
-        assert!(used > began.elapsed().mul_f64(0.9), "{count} clients used the row for {used:?}");
     }
 }
 
@@ -183,28 +184,68 @@ async fn open_on_paxos_v1(count: usize, declaration: Declaration) -> Vec<Sequenc
     join_all((0..count).map(open)).await
 }
 
-/// Keeps all `clients` busy for two runs, and returns the number of calls that the second has added.
+/// Keeps all `clients` busy for two runs, and returns each one's number of calls in the second.
 /// Panics if a call of either run fails.
-async fn calls_in_second_run(clients: &[Sequence]) -> usize {
+async fn calls_in_second_run(clients: &[Sequence]) -> Vec<usize> {
     let run_twice = async |client| {
         take_ids(client, Duration::ZERO).await;
-        // The last call ends after the run.
-        take_ids(client, Duration::ZERO).await.len() - 1
+        take_ids(client, Duration::ZERO).await.len()
     };
-    join_all(clients.iter().map(run_twice)).await.into_iter().sum()
+    join_all(clients.iter().map(run_twice)).await
 }
 
 #[tokio::test(start_paused = true)]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
-async fn clients_that_time_out_together_do_not_collapse_paxos_v1() {
+async fn clients_that_time_out_together_all_get_their_share() {
     for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
-        let alone = calls_in_second_run(&open_on_paxos_v1(1, declaration).await).await;
         let clients = open_on_paxos_v1(32, declaration).await;
-        let together = calls_in_second_run(&clients).await;
+        let calls = calls_in_second_run(&clients).await;
 
         // Most first writes time out, because the clients do not know of each other yet.
         let timeouts: u64 = clients.iter().map(|client| client.statistics().unknown).sum();
-        assert!((16..64).contains(&timeouts), "{declaration:?}: {timeouts} timeouts");
-        assert!(together >= alone * 7 / 10, "{declaration:?}: {together} calls, {alone} alone");
+        assert!(timeouts >= 16, "{declaration:?}: {timeouts} timeouts");
+        let mean = calls.iter().sum::<usize>() / calls.len();
+        assert!(calls.iter().all(|own| *own >= mean / 2), "{declaration:?}: {calls:?}");
+    }
+}
+
+/// A store in which a rival wins every race, and the loser's write fails with `error`.
+struct Outrun {
+    memory: MemoryStore,
+    error: StoreErrorKind,
+}
+
+impl Interceptor for Outrun {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        _: Change,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        let to = LamportTimestamp::new(expected.timestamp.value + 1, Uuid::max());
+        self.memory.swap(name, expected, Change::Move { to }, deadline).await?;
+        sleep(RESERVATION).await;
+        Err(StoreError::new(self.error, "the transaction timed out"))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_fails_under_contention_says_so() {
+    for error in [StoreErrorKind::NotApplied, StoreErrorKind::Unknown] {
+        let store = StoreHandle::new(Intercepted(Outrun { memory: MemoryStore::new(), error }));
+        let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default());
+        let orders = orders.await.unwrap();
+
+        let failure = orders.reserve(10).await.unwrap_err();
+        assert_eq!(failure.is_unknown(), error == StoreErrorKind::Unknown);
+        for failure in [failure, orders.next_id().await.unwrap_err()] {
+            assert_contains!(failure.hint().unwrap(), "--workers");
+            assert_contains!(format!("{:#}", anyhow::Error::from(failure)), "competing");
+        }
     }
 }
