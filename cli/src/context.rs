@@ -233,6 +233,7 @@ impl Context {
                 ));
             }
         }
+        default_store::warn_of_unused_columns(&config, self.printer);
         Ok(self.file.get_or_init(|| (config, tables)))
     }
 

@@ -5,8 +5,9 @@ use std::fs::{self, DirBuilder};
 use std::path::Path;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::__private::settings::{Config, Settings, URL_HINT, user_directory};
+use lamport_seq::__private::settings::{Config, Settings, URL_HINT, parse, user_directory};
 
+use crate::config::Tables;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -92,6 +93,28 @@ fn forgotten_config(default: &Settings) -> Option<String> {
         Err(_) => "is unreadable or invalid, and may name a store",
     };
     Some(format!("{USUAL_CONFIG} in the current directory {finding}"))
+}
+
+/// Warns if the working directory lists `[columns]` for the selected store, but no configuration
+/// file is in use. Creations and recoveries then cannot look at those tables.
+pub(crate) fn warn_of_unused_columns(config: &Config, printer: Printer) {
+    let Ok(Some(selected)) = config.get("store") else { return };
+    let path = Path::new(USUAL_CONFIG);
+    let mut usual = Config::default();
+    if config.file.is_some() || !path.is_file() || usual.load(Some(path)).is_err() {
+        return;
+    }
+
+    // Parse the text, because a variable would override the file's store.
+    let text = usual.file.as_ref().map_or("", |(_, text)| text);
+    let is_same_store =
+        parse(text).is_ok_and(|keys| keys.get("store").is_none_or(|url| *url == selected));
+    if is_same_store && Tables::parse(text).is_ok_and(|tables| !tables.columns.is_empty()) {
+        printer.warning(&format!(
+            "the [columns] of {USUAL_CONFIG} in the current directory are not in use, so a new or \
+             recovered sequence can repeat their IDs; pass `--config lseq.toml`, or set LSEQ_CONFIG"
+        ));
+    }
 }
 
 fn is_same_file(url: &str, other: &str) -> bool {

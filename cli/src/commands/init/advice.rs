@@ -106,12 +106,12 @@ pub(super) fn on_protection(
 fn on_changing_cassandra(context: &Context, paxos_v1: Option<&Finding>) {
     context.printer.note(
         "to avoid duplicate IDs, change one node at a time, repair the keyspace before you replace \
-         or remove a dead node and after every node change, and change its replication by one \
-         replica at a time",
+         or remove a dead node and after every node change or crash, and change its replication \
+         by one replica at a time",
     );
     context.printer.note(
-        "clients can keep running meanwhile; give docs/guides/operations.md#changing-the-cluster \
-         to the cluster's operator",
+        "clients can keep running meanwhile, unless the replication strategy changes; give \
+         docs/guides/operations.md#changing-the-cluster to the cluster's operator",
     );
     if let Some(finding) = paxos_v1 {
         context.printer.note(&finding.problem);

@@ -160,7 +160,8 @@ impl Args {
         if is_specific && self.names.len() != 1 {
             let message =
                 "--above, --keys and definition options require exactly one sequence name";
-            return Err(Failure::usage(message).hint("recover each sequence separately").into());
+            let hint = "repeat the command once for each sequence, and add that sequence's name";
+            return Err(Failure::usage(message).hint(hint).into());
         }
 
         // `--without-keys` applies only to per-key sequences, so a definition that comes with it

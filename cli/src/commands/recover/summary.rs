@@ -35,7 +35,9 @@ impl Run<'_> {
         let total = recovery.plans().count();
         if total == 0 && !args.publish {
             let message = format!("found no sequences for {}", self.connection.store.location());
-            let hint = "check the store and the watermark options, or pass a backup with --from";
+            let hint = "check the store and the watermark options. If the store was emptied, pass \
+                 --config with a file that lists its tables under [columns], and --from with its \
+                 latest backup";
             return Err(Failure::refused(message).hint(hint).into());
         }
 
@@ -129,9 +131,10 @@ impl Run<'_> {
         };
 
         self.note(&format!(
-            "no table was scanned for `{first}`{others}; to start from the IDs in your data, pass \
-             --column SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the \
-             file that --config names"
+            "no table was scanned for `{first}`{others}; a row whose ID is beyond the evidence and \
+             the margin would be overwritten. To start from the IDs in your data, pass --column \
+             SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the file that \
+             --config names"
         ));
     }
 
@@ -189,6 +192,12 @@ impl Run<'_> {
             ));
         }
         if self.any(|plan| plan.action.is_change()) {
+            if args.execute && self.any(may_lack_evidence) {
+                self.note(
+                    "write a new backup now: earlier ones lack this jump, so a later recovery from \
+                     them alone could repeat IDs",
+                );
+            }
             self.note(if args.execute {
                 "running servers resume within 5 s; restart all other clients"
             } else {

@@ -51,3 +51,9 @@ fn tools_other_sequences_move_only_with_consent_at_a_terminal() {
     assert_eq!(answer("y"), Some(0));
     assert_eq!(env.ok(&["alloc", "invoices"]), "1000000051\n");
 }
+
+#[test]
+fn a_recovery_asks_for_a_new_backup() {
+    let report = rolled_back().run(&["recover", "--incomplete", "--execute"]);
+    assert_contains!(report, "write a new backup now");
+}
