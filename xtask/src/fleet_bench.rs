@@ -200,7 +200,7 @@ impl Fleet<'_> {
             self.label,
             self.issued.len(),
             clients * rounds,
-            seconds(rounds / 2),
+            seconds((rounds - 1) / 2).midpoint(seconds(rounds / 2)),
             seconds(0),
             seconds(rounds - 1),
         ));
