@@ -58,7 +58,7 @@ fn default_cluster_gets_a_choice_of_protections() {
     // These commands would fail without the keyspace.
     assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
     let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip-ahead"]);
-    assert!(skipping.contains("Paxos v1") && !skipping.contains("crash"), "{skipping}");
+    assert!(skipping.contains("Paxos v1") && !skipping.contains("warning"), "{skipping}");
 }
 
 #[test]
