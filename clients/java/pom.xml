@@ -4,7 +4,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq</artifactId>
-  <version>0.1.7</version>
+  <version>0.1.8</version>
 
   <name>lamport-seq</name>
   <description>Unique integer IDs from lseq serve</description>

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use crate::{cargo, exec, paths};
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "1a50b7ff";
+const LAST_RELEASE: &str = "411c854b";
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Check {
