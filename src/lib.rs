@@ -13,11 +13,22 @@
 //!
 //! # Guarantee
 //!
-//! With PostgreSQL, MySQL or MariaDB as a *watermark store*, **an ID can be issued twice only if
-//! both databases lose their record of it.** With Cassandra alone, sequences can instead skip ahead
-//! after a crash. An operator chooses once, in `lseq init`, and a [`Client`] takes part and recovers
-//! by itself. Without such a choice, a cluster with default settings can repeat IDs after a crash.
-//! In the source tree, `docs/guarantee.md` lists the conditions.
+//! Your cluster is the only database that you need. However, Cassandra can forget a reservation in
+//! a restore or, with default settings, in a crash. You therefore choose a *protection* once, with
+//! `lseq init --protection`, and every [`Client`] follows it:
+//!
+//! - **`skip-ahead`, on Cassandra alone.** After a crash, sequences skip the IDs that the cluster
+//!   may have forgotten. Some combinations of failures can still repeat IDs. You must run a
+//!   recovery after a restore, and the cluster's operator must repair the keyspace after a crash
+//!   or a change of nodes. Per-key sequences need a `batch` or `group` commit log.
+//! - **`independent`, with an optional SQL database.** This *watermark store* records every block
+//!   too, so an ID can be issued twice only if both databases lose their record of it.
+//!
+//! Without a protection, a cluster with default settings can repeat IDs after a crash.
+//! `docs/guarantee.md` lists the conditions. That page, and the others that error messages cite,
+//! are in the repository and in [this crate's source].
+//!
+//! [this crate's source]: https://docs.rs/crate/lamport-seq/latest/source/
 //!
 //! IDs have gaps: if the ownership of a block is uncertain, the block is *burned*. They are ordered
 //! across processes only in a [strict](DefinitionBuilder::strict) sequence or a key.
