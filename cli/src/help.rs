@@ -18,9 +18,19 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ("Other commands", &["lease", "bench", "completions", "man"]),
 ];
 
+/// Where a user without the source tree finds the pages that messages cite.
+const MANUAL: &str = concat!(
+    "Manual (messages cite its pages by paths such as docs/guarantee.md):\n",
+    "  Release archive        Beside this program\n",
+    "  Image, Debian package  /usr/share/doc/lseq\n",
+    "  Source repository      ",
+    env!("CARGO_PKG_REPOSITORY"),
+);
+
 /// Returns the definition of the command line, with its help pages laid out.
 pub(crate) fn command() -> Command {
     let command = show_watermark_store_in_init(summarize(Cli::command()));
+    let command = show_manual(command);
     let template = template(&command);
     command.help_template(template)
 }
@@ -47,6 +57,14 @@ fn show_watermark_store_in_init(cli: Command) -> Command {
         }
         _ => command,
     })
+}
+
+/// Ends both top-level pages with the locations of the manual.
+fn show_manual(cli: Command) -> Command {
+    let summary = cli.get_after_help().cloned().unwrap_or_default();
+    let details = cli.get_after_long_help().cloned().unwrap_or_default();
+    cli.after_help(format!("{summary}\n\n{MANUAL}"))
+        .after_long_help(format!("{details}\n\n{MANUAL}"))
 }
 
 /// Returns the template of the top-level page, because clap cannot group subcommands. It does

@@ -49,6 +49,15 @@ fn short_help_has_an_example_and_the_common_options() {
 }
 
 #[test]
+fn help_says_where_the_manual_is() {
+    for flag in ["-h", "--help"] {
+        let help = TestEnv::bare().ok(&[flag]);
+        let (_, manual) = help.split_once("\nManual ").expect(&help);
+        assert!(manual.contains(env!("CARGO_PKG_REPOSITORY")), "{help}");
+    }
+}
+
+#[test]
 fn the_list_of_commands_fits_in_80_columns() {
     let help = TestEnv::bare().ok(&["-h"]);
     let (commands, _) = help.split_once("\nOptions:").unwrap();
