@@ -1,4 +1,5 @@
-//! Prints ten order IDs. Uses a local SQLite file unless `LSEQ_STORE` is set.
+//! Creates a store and a sequence from code, and prints ten IDs. Uses a local SQLite file unless
+//! `LSEQ_STORE` is set. For a first program, see `readme.rs`.
 //!
 //!     cargo run --example quick_start
 //!     LSEQ_STORE=cassandra://127.0.0.1/shop cargo run --example quick_start

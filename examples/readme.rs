@@ -1,4 +1,5 @@
-//! The README's program. It takes one ID from the store that `LSEQ_STORE` names.
+//! Start here. This is the README's program, which takes one ID from the store that `LSEQ_STORE`
+//! names.
 //!
 //!     export LSEQ_STORE=sqlite:ids.db
 //!     cargo lseq create orders

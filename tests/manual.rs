@@ -21,7 +21,7 @@ fn anchor(heading: &str) -> String {
 #[test]
 fn relative_links_resolve() {
     let mut broken = Vec::new();
-    for page in [".", "cql", "src/store/watermark", "verification"]
+    for page in [".", "cql", "examples", "src/store/watermark", "verification"]
         .into_iter()
         .chain(MANUAL)
         .flat_map(pages)
@@ -46,6 +46,16 @@ fn index_lists_every_page() {
     for page in MANUAL.into_iter().flat_map(pages) {
         let name = page.file_name().unwrap().to_str().unwrap();
         assert!(include_str!("../docs/README.md").contains(name), "{name} is not in the index");
+    }
+}
+
+#[test]
+fn index_lists_every_example() {
+    let index = include_str!("../examples/README.md");
+    let paths = fs::read_dir("examples").unwrap().map(|entry| entry.unwrap().path());
+    for example in paths.filter(|path| path.extension().is_some_and(|it| it == "rs")) {
+        let name = example.file_name().unwrap().to_str().unwrap();
+        assert!(index.contains(&format!("]({name})")), "{name} is not in the index");
     }
 }
 
