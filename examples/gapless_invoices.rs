@@ -1,7 +1,7 @@
 //! Numbers invoices without gaps, by writing the counter and the invoice in one conditional batch.
 //!
 //! A sequence cannot do this, because a client may crash between taking a number and storing it.
-//! See `docs/reference/consistency.md`.
+//! See `docs/guides/per-key.md`.
 //!
 //!     CASSANDRA=127.0.0.1 KEYSPACE=shop cargo run --example gapless_invoices
 

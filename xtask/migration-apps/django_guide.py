@@ -264,7 +264,7 @@ class DjangoMigration(Migration):
 
     def stage(self, from_dump: bool) -> None:
         """Builds a staging environment, which gets only a backup from production's store."""
-        back_up, restore = blocks("migration.md", "## Staging and CI", "sh")
+        back_up, restore = blocks("operations.md", "## Staging and CI", "sh")
         with DjangoMigration(
             self._lseq, self.application, self._mysql or self._postgres, self._new
         ) as staging:

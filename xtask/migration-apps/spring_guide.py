@@ -221,7 +221,7 @@ class SpringMigration(Migration):
 
     def stage(self, dump: bytes) -> None:
         """Runs the later release with a store of its own, on a dump that may be empty."""
-        back_up, restore = code(section("migration.md", "## Staging and CI"))
+        back_up, restore = code(section("operations.md", "## Staging and CI"))
         if len((back_up + restore).splitlines()) > 4:
             raise Failure("with `lseq serve`, staging takes more than five commands")
         before = self.lseq("list")

@@ -4,6 +4,7 @@ use super::server::Database;
 use crate::env::{TestEnv, ids};
 
 const MANUAL: &str = include_str!("../../../../docs/guides/migration.md");
+const OPERATIONS: &str = include_str!("../../../../docs/guides/operations.md");
 
 /// Returns the manual's SQL and console blocks in order.
 fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -44,7 +45,7 @@ fn sources_documented_walkthrough_works() {
 
 #[test]
 fn documented_staging_store_leaves_production_alone() {
-    let (_, section) = MANUAL.split_once("## Staging and CI").unwrap();
+    let (_, section) = OPERATIONS.split_once("## Staging and CI").unwrap();
     let run = |env: &TestEnv, block: usize| {
         let commands = section.split("```").nth(2 * block + 1).unwrap().lines();
         for arguments in commands.filter_map(|line| line.trim().strip_prefix("lseq ")) {

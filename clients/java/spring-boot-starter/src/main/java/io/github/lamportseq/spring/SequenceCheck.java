@@ -80,7 +80,7 @@ final class SequenceCheck {
                     + " rows come from another table, name that table's sequence in @LseqId; if the"
                     + " table has ever had rows, follow " + Report.GUIDES + "migration.md; only for"
                     + " a new table, follow " + Report.GUIDES + "java.md#new-tables; outside"
-                    + " production, follow " + Report.GUIDES + "migration.md#staging-and-ci");
+                    + " production, follow " + Report.GUIDES + "operations.md#staging-and-ci");
         } catch (IdException.Stopped | IdException.InvalidRequest unusable) {
             report.fail("missing", refusal + unusable.getMessage(), unusable);
         } catch (IdException failure) {
