@@ -16,7 +16,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail, ensure};
 
-use self::keyspace::Keyspace;
+pub(crate) use self::keyspace::Keyspace;
 use self::language::{LANGUAGES, Language};
 use self::placeholders::Placeholders;
 use self::program::Program;

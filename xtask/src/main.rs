@@ -17,6 +17,7 @@ mod lock;
 mod maven;
 mod mutations;
 mod out;
+mod packages;
 mod partition;
 mod paths;
 mod process;
@@ -95,6 +96,8 @@ enum Check {
     Containers,
     /// Test `lseq serve` with client libraries in several languages
     Clients(clients::Options),
+    /// Build the crates, the wheel and the JARs, and take an ID through each outside the checkout
+    Packages(packages::Options),
     #[command(flatten)]
     Script(scripts::Check),
 }
@@ -165,6 +168,7 @@ fn check(command: Check) -> anyhow::Result<()> {
         Check::Regions(options) => regions::run(&options),
         Check::Containers => containers::run(),
         Check::Clients(options) => clients::run(&options),
+        Check::Packages(options) => packages::run(&options),
         Check::Script(script) => scripts::run(script.command()),
     }
 }

@@ -64,7 +64,7 @@ impl Options {
 enum Suite {
     /// Clippy, rustdoc, and builds of the benchmarks and fuzz targets
     Lints,
-    /// Builds of single features and of the packaged library
+    /// Builds of single features
     Features,
     /// The tests of the safety rules, the history checker and `lseq alloc`, on optimized code
     Optimized,

@@ -1,4 +1,4 @@
-//! The keyspace in which recipes store their rows.
+//! A temporary keyspace, for the rows of recipes or for a store.
 
 use anyhow::Context as _;
 use scylla::client::session::Session;
@@ -8,18 +8,18 @@ use tokio::runtime::{Builder, Runtime};
 use crate::out;
 
 /// A new keyspace with the table `orders`. Dropping this value drops the keyspace.
-pub(super) struct Keyspace {
-    pub(super) name: String,
+pub(crate) struct Keyspace {
+    pub(crate) name: String,
     /// A contact point.
-    pub(super) node: String,
-    pub(super) datacenter: String,
+    pub(crate) node: String,
+    pub(crate) datacenter: String,
     session: Session,
     runtime: Runtime,
 }
 
 impl Keyspace {
     /// Creates the keyspace, and waits until every node of the cluster at `hosts` knows it.
-    pub(super) fn create(hosts: &str) -> anyhow::Result<Self> {
+    pub(crate) fn create(hosts: &str) -> anyhow::Result<Self> {
         let node = hosts.split(',').next().unwrap_or_default().trim().to_owned();
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let session = runtime.block_on(SessionBuilder::new().known_node(&node).build())?;

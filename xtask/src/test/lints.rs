@@ -1,4 +1,4 @@
-//! Static checks: Clippy, rustdoc, feature combinations, packaging and the fuzz targets.
+//! Static checks: Clippy, rustdoc, feature combinations and the fuzz targets.
 
 use std::path::Path;
 use std::process::Command;
@@ -78,8 +78,6 @@ pub(super) fn features() -> anyhow::Result<usize> {
     checks.extend(FEATURES.map(|feature| {
         clippy(&["--package=lamport-seq", "--no-default-features", "--features", feature])
     }));
-    // Cargo builds the packaged crate, which fails if a file such as the schema is missing.
-    checks.push(cargo::command(&["package", "--locked", "--package=lamport-seq", "--allow-dirty"]));
 
     checks.iter_mut().try_for_each(step::run)?;
     Ok(checks.len())
