@@ -11,6 +11,9 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
+  # Each job builds once, and a runner has little disk space.
+  CARGO_INCREMENTAL: 0
+  CARGO_PROFILE_DEV_DEBUG: false
   # Must match release.yml and the Dockerfile, so that the gate tests the compiler that builds releases.
   RUSTUP_TOOLCHAIN: 1.95.0
 
@@ -21,7 +24,7 @@ jobs:
     container:
       image: rust:1.95.0-bookworm
       options: --init --privileged
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
@@ -46,46 +49,74 @@ jobs:
     container:
       image: rust:1.95.0-bookworm
       options: --init --cap-add NET_ADMIN
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add clippy
+      # Without these, the `clients` suite would skip the third-party Python and Java clients.
+      - run: apt-get update && apt-get install --yes maven python3-pip openjdk-17-jdk-headless
       - run: cargo xtask test ${{ matrix.suite }}
 
   # The manual's commands, on the official base images.
   containers:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo xtask check containers
 
+  packages:
+    # For a tag, release.yml runs this check together with an archive.
+    if: github.ref_type != 'tag'
+    runs-on: ubuntu-24.04
+    # xtask installs its prerequisites as root on Debian.
+    container:
+      image: rust:1.95.0-bookworm
+      options: --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # `cargo install --git` fetches the history from this clone.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - run: cargo xtask check packages
+
   msrv:
     runs-on: ubuntu-24.04
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.89.0 1.94.0 --profile minimal
-      - run: cargo +1.89.0 check --locked --package lamport-seq --all-features
+      # Every feature except the SQL drivers, because sqlx needs Rust 1.94.
+      - run: cargo +1.89.0 check --locked --package lamport-seq --features history,metrics,sqlite,testing,tls
+      # One at a time, as in `cargo publish`, so that no crate relies on features that another enables.
+      - run: for crate in bench doctor serve; do cargo +1.89.0 check --locked --package "lamport-seq-$crate"; done
       - run: cargo +1.89.0 check --locked --package lamport-seq-cli --no-default-features --features bench,serve,tls
-      - run: cargo +1.94.0 check --locked --workspace
+      - run: cargo +1.94.0 check --locked --package lamport-seq-migrate
+      - run: cargo +1.94.0 check --locked --workspace --all-features
 
   semver:
     runs-on: ubuntu-24.04
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo install --locked cargo-semver-checks
+      # A later version may need a newer compiler.
+      - run: cargo install --locked cargo-semver-checks@0.51.0
       - run: cargo xtask check semver
 
   advisories:
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo install --locked cargo-deny
+      # The version in .ci/tools.txt.
+      - run: cargo install --locked cargo-deny@0.20.2
       - run: cargo deny check advisories

@@ -36,7 +36,7 @@ jobs:
     container:
       image: rust:1.95.0-bookworm
       options: --init
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
@@ -48,7 +48,7 @@ jobs:
       fail-fast: false
       matrix:
         mode: [tablets, vnodes]
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal

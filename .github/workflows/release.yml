@@ -1,5 +1,5 @@
 # Publishes a GitHub release for a tag such as `v1.2.3`: binaries in the layout that `cargo binstall`
-# expects, the container image and the Python and Java clients. It pushes nothing to a registry.
+# expects, the container image, the crates and the clients. It pushes nothing to a registry.
 name: release
 
 on:
@@ -27,7 +27,7 @@ jobs:
           - { target: aarch64-apple-darwin, runner: macos-15 }
           - { target: x86_64-apple-darwin, runner: macos-15-intel }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target ${{ matrix.target }}
@@ -47,7 +47,7 @@ jobs:
 
   image:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       - name: Build and test the image that the manifests name
@@ -66,31 +66,35 @@ jobs:
           path: lseq-*-image-amd64.tar.gz
           if-no-files-found: error
 
-  # The `ci` job tests the clients.
-  clients:
+  packages:
+    needs: archive
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    # xtask installs its prerequisites as root on Debian.
+    container:
+      image: rust:1.95.0-bookworm
+      options: --init
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
-      - name: Build the Python client
-        run: |
-          pipx run build --outdir packages clients/python
-          test -f "packages/lamport_seq-${GITHUB_REF_NAME#v}-py3-none-any.whl"
-      - name: Build the Java client and the Spring Boot starter
-        run: |
-          for module in clients/java clients/java/spring-boot-starter; do
-            mvn --batch-mode --file "$module" -DskipTests install
-            cp "$module"/target/*-"${GITHUB_REF_NAME#v}.jar" packages
-          done
+        with:
+          # `cargo install --git` fetches the history from this clone.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: actions/download-artifact@v7
+        with:
+          name: x86_64-unknown-linux-musl
+          path: target/archives
+      - run: cargo xtask check packages --archive target/archives/lseq-*.tgz
       - uses: actions/upload-artifact@v7
         with:
-          name: clients
-          path: packages/*
+          name: packages
+          path: target/packages/*
           if-no-files-found: error
 
   release:
-    needs: [ci, archive, image, clients]
+    needs: [ci, archive, image, packages]
     runs-on: ubuntu-24.04
+    timeout-minutes: 15
     permissions:
       contents: write
     steps:
