@@ -1,7 +1,10 @@
 //! Enforces a multi-row invariant: at least two people must stay on duty for an event.
 //!
 //! One conditional write per row allows write skew. A conditional batch on a versioned partition
-//! prevents it. See `docs/reference/consistency.md`.
+//! prevents it.
+//!
+//! A lease also works, if every write is conditional on its fencing token. The holder must write
+//! the token to every row before it reads any, or the previous holder could change a counted row.
 //!
 //!     CASSANDRA=127.0.0.1 KEYSPACE=shop cargo run --example on_duty
 

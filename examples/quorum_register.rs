@@ -1,7 +1,10 @@
 //! Shows that quorum reads are only monotonic if readers write back the value they return.
 //!
-//! Three stores hold a versioned value, and each read returns the newer of two copies. See
-//! `docs/reference/consistency.md`.
+//! Three stores hold a versioned value, and each read returns the newer of two copies. If a write
+//! has reached only one store, one read can see it and the next can miss it.
+//!
+//! Cassandra writes the value back for you, unless the table has `read_repair = 'NONE'`. Read a row
+//! that has conditional writes at `SERIAL`, because `QUORUM` can miss one that is not committed.
 //!
 //!     cargo run --example quorum_register
 
