@@ -45,6 +45,8 @@ pub(crate) enum Bench {
     /// Count failed requests and repeated IDs while databases fail
     /// (LSEQ outage|nextval|scale|change); requires `cluster up --stock --backend maven`
     Availability(Arguments),
+    /// Compare with CosId, or with Redis and PostgreSQL (LSEQ generators|servers)
+    Compare(Arguments),
     /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
     Java(Arguments),
     /// Measure the Python client (bench|compare LSEQ)
@@ -90,6 +92,7 @@ impl Bench {
                 (cargo::command(&["bench", "-p", "lamport-seq-bench", "--bench=hot_path"]), given)
             }
             Self::Availability(given) => (script("xtask/availability/run"), given),
+            Self::Compare(given) => (python("xtask/compare/main.py"), given),
             Self::Java(given) => (script("clients/java/bench/run"), given),
             Self::Python(given) => (script("clients/python/tools/run"), given),
         };
