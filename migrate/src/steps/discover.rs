@@ -69,6 +69,12 @@ impl Discovery {
     pub fn write(&self, file: &Path) -> io::Result<()> {
         lamport_seq::__private::text::atomic_write::create(file, &self.to_toml())
     }
+
+    /// Adds the `problems` that [`missing`](Self::missing) does not list yet.
+    fn report(&mut self, mut problems: Vec<String>) {
+        problems.retain(|problem| !self.missing().contains(problem));
+        self.review.missing.extend(problems);
+    }
 }
 
 /// Finds every ID column and proposes a sequence that starts beyond its high-water mark plus
@@ -151,18 +157,15 @@ pub async fn extend_with(
 
     // The operator has changed `rows`. That correction is saved first, so any later error must say
     // that the plan has changed.
-    let mut problems = correct_rows(plan, source, rows).await?;
+    let correction_problems = correct_rows(plan, source, rows).await?;
     let interrupted = |error: Error| error.after("the plan now says that the rows stay");
+
     let mut added = add_entries(plan, source, options, decisions).await.map_err(interrupted)?;
+    added.report(correction_problems);
 
     // Without their table fences, the existing entries need a review of the stored code too.
     let shards = Shard::all(plan, source).await.map_err(interrupted)?;
-    problems.extend(
-        shards.iter().flat_map(Shard::coverage_problems).map(|problem| problem.to_string()),
-    );
-    problems.retain(|problem| !added.missing().contains(problem));
-
-    added.review.missing.extend(problems);
+    added.report(coverage_problems(&shards));
     Ok(added)
 }
 
@@ -190,9 +193,10 @@ async fn shard_problems(
         return Ok(Vec::new());
     }
     let shards = Shard::all(plan, source).await?;
-    Ok(shards[1..]
-        .iter()
-        .flat_map(Shard::coverage_problems)
-        .map(|problem| problem.to_string())
-        .collect())
+    Ok(coverage_problems(&shards[1..]))
+}
+
+/// Returns what the plan omits in each of `shards`.
+fn coverage_problems(shards: &[Shard<'_>]) -> Vec<String> {
+    shards.iter().flat_map(Shard::coverage_problems).map(|problem| problem.to_string()).collect()
 }

@@ -173,31 +173,35 @@ impl Resumption {
         reading: Reading,
         info: &SequenceInfo,
     ) -> bool {
-        // A counter that is still bounded at or before the ID to resume after has not been
-        // reopened.
-        let counter = planned.supply.without_columns();
         let last = self.last(info);
-        let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
-        let has_counter_object = planned.supply.counter.is_some();
-        if has_counter_object && source.holds(&counter, Fence::Counter, fence).await {
+        if has_fenced_counter(source, planned, last).await {
             return false;
         }
-
-        // If the counter has no ID to pass, only the fences of the tables are left to check.
-        // Otherwise the source must also have reached that ID.
-        let Some(last) = last else { return !has_fenced_table(source, planned).await };
-        // Without a counter, only the stored IDs show how far the source has come.
-        let position = reading.counter.or(reading.stored);
-        if position.is_none_or(|id| planned.direction().is_beyond(last, id)) {
+        if last.is_some_and(|last| !has_reached(planned, reading, last)) {
             return false;
         }
 
         // An interrupted rollback may have advanced the counter but left the fence of a table.
-        if self.is_postgres {
+        if self.is_postgres || last.is_none() {
             return !has_fenced_table(source, planned).await;
         }
         source.holds(&planned.supply, planned.fence, self.reopen(planned, info)).await
     }
+}
+
+/// Returns whether the entry has a counter that cannot pass `last`, the ID to resume after. Without
+/// such an ID, the counter must be able to pass the boundary.
+async fn has_fenced_counter(source: &mut Database, planned: &Planned, last: Option<i64>) -> bool {
+    let counter = planned.supply.without_columns();
+    let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
+    planned.supply.counter.is_some() && source.holds(&counter, Fence::Counter, fence).await
+}
+
+/// Returns whether the source is at or beyond `id`.
+fn has_reached(planned: &Planned, reading: Reading, id: i64) -> bool {
+    // Without a counter, only the stored IDs show how far the source has come.
+    let position = reading.counter.or(reading.stored);
+    position.is_some_and(|position| !planned.direction().is_beyond(id, position))
 }
 
 /// Returns whether the entry's `accepted` contains the number `last`.

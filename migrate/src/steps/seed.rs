@@ -238,19 +238,13 @@ async fn check_shard(
     lookup: &Lookup,
     adopt: bool,
 ) -> Result<i64, EntryError> {
-    // `in_shard` has the boundary that this database enforces, which `extend` may have moved. The
-    // store must be compared with the original boundary, so `planned` combines that with this
-    // shard's names.
-    let in_shard = &shard.plan.sequences[entry];
-    let planned = Planned { supply: in_shard.supply.clone(), ..plan.sequences[entry].clone() };
+    let planned = with_names_of(shard, plan, entry);
 
-    // On a rerun, the source may already contain target IDs. A sequence that does not exist yet has
-    // reserved nothing beyond the boundary.
+    // A sequence that does not exist yet has reserved nothing beyond the boundary.
     let reserved =
         stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
-    let measured = measured?.without_target_ids(shard.source, in_shard, reserved);
-    let checked = check_crossing(shard.source, in_shard, &measured).await;
-    checked.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
+    let furthest = check_current_boundary(shard, entry, measured?, reserved).await;
+    let furthest = furthest.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
 
     // Once the sequence is seeded, `verify` compares its actual range with the columns instead.
     if plan.seed_record(&planned).is_none() {
@@ -258,8 +252,30 @@ async fn check_shard(
     }
     // The end of a shard's own range would look like another plan's fence.
     if !shard.has_own_range(entry) {
-        check_ownership(plan, &planned, lookup, measured.furthest, adopt, shard.source).await?;
+        check_ownership(plan, &planned, lookup, furthest, adopt, shard.source).await?;
     }
+    Ok(furthest)
+}
+
+/// Returns an entry of `plan` with the table and counter names of `shard`. It keeps its original
+/// boundary, because that is where the sequence in the store begins.
+fn with_names_of(shard: &Shard<'_>, plan: &Plan, entry: usize) -> Planned {
+    let supply = shard.plan.sequences[entry].supply.clone();
+    Planned { supply, ..plan.sequences[entry].clone() }
+}
+
+/// Checks that a shard has not crossed the boundary that it enforces, which `extend` may have
+/// moved. Returns its high-water mark.
+async fn check_current_boundary(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    measured: Measured,
+    reserved: i64,
+) -> Result<i64, EntryError> {
+    let planned = &shard.plan.sequences[entry];
+    // On a rerun, the source may already contain IDs that the target has reserved.
+    let measured = measured.without_target_ids(shard.source, planned, reserved);
+    check_crossing(shard.source, planned, &measured).await?;
     Ok(measured.furthest)
 }
 
