@@ -96,7 +96,8 @@ fn forgotten_config(default: &Settings) -> Option<String> {
 }
 
 /// Warns if the working directory lists `[columns]` for the selected store, but no configuration
-/// file is in use. Creations and recoveries then cannot look at those tables.
+/// file is in use. Creations and recoveries then cannot look at those tables, so this prints even
+/// with `--quiet`.
 pub(crate) fn warn_of_unused_columns(config: &Config, printer: Printer) {
     let Ok(Some(selected)) = config.get("store") else { return };
     let path = Path::new(USUAL_CONFIG);
@@ -110,7 +111,7 @@ pub(crate) fn warn_of_unused_columns(config: &Config, printer: Printer) {
     let is_same_store =
         parse(text).is_ok_and(|keys| keys.get("store").is_none_or(|url| *url == selected));
     if is_same_store && Tables::parse(text).is_ok_and(|tables| !tables.columns.is_empty()) {
-        printer.warning(&format!(
+        printer.important_warning(&format!(
             "the [columns] of {USUAL_CONFIG} in the current directory are not in use, so a new or \
              recovered sequence can repeat their IDs; pass `--config lseq.toml`, or set LSEQ_CONFIG"
         ));

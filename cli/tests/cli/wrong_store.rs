@@ -132,7 +132,7 @@ fn naming_the_store_without_its_columns_causes_a_warning() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "store = 'sqlite:real.db'\n[columns]\norders = 'shop.orders.id'\n");
     let warns = |line| env.run(&words(line)).contains("are not in use");
-    assert!(warns("init --store sqlite:real.db"));
+    assert!(warns("init --quiet --store sqlite:real.db"));
     assert!(!warns("init --store sqlite:other.db"));
     assert!(!warns("init --config lseq.toml"));
 }
