@@ -81,14 +81,16 @@ fn crash_under_load(env: &TestEnv, tickets: &Tickets, keys: &[String]) -> Vec<i6
     printed()
 }
 
+/// Counts the IDs up to `last_issued` that the row `name` does not cover.
+fn lost_ids(live: &Live, name: &str, last_issued: i64) -> i64 {
+    let table = format!("\"{}\".counters", live.keyspace());
+    let row = column(format!("SELECT value FROM {table} WHERE name = '{name}'"));
+    (last_issued - row.unwrap().first().unwrap_or(&0)).max(0)
+}
+
 /// Counts the numbers that `keys` have issued but their rows do not cover.
 fn lost_numbers(live: &Live, tickets: &Tickets, keys: &[String]) -> i64 {
-    let lost = |key: &String| {
-        let table = format!("\"{}\".counters", live.keyspace());
-        let row = column(format!("SELECT value FROM {table} WHERE name = 'tickets:{key}'"));
-        (tickets.last(key) - row.unwrap().first().unwrap_or(&0)).max(0)
-    };
-    keys.iter().map(lost).sum()
+    keys.iter().map(|key| lost_ids(live, &format!("tickets:{key}"), tickets.last(key))).sum()
 }
 
 /// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes: of an ordinary
@@ -105,13 +107,17 @@ fn stock_files_crash_reissues_no_id() {
         let keys: Vec<_> =
             (0..2).flat_map(|key| [format!("old-{key}"), format!("new-{crashes}-{key}")]).collect();
         let mut new = crash_under_load(env, &tickets, &keys);
+        let last_issued = *new.iter().max().unwrap();
         let output = env.output(&["alloc", "orders", "--count", "100"]);
         new.extend(ids(&output.stdout));
         if !output.status.success() {
             assert_contains!(String::from_utf8_lossy(&output.stderr), "lseq recover");
             new.extend(alloc_after_refusal(env));
             new.extend(alloc_after_refusal(&live.new_env()));
-            rollbacks += 1;
+            // A refusal proves no loss, but a row that is still behind the printed IDs does.
+            let lost = lost_ids(&live, "orders", last_issued);
+            println!("crash {crashes} lost {lost} issued IDs of `orders`");
+            rollbacks += usize::from(lost > 0);
         }
         let server = Served::start(env, &["--wait=30s"]);
         let use_keys =
