@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 129] = [
+const MUTATIONS: [(&str, CaughtBy); 132] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -138,6 +138,9 @@ const MUTATIONS: [(&str, CaughtBy); 129] = [
     ("node-change-accepted", CaughtBy::RuleTests),
     ("observe-keeps-buffer", CaughtBy::Simulation),
     ("on-doubt-ignores-drop", CaughtBy::RuleTests),
+    ("open-ignores-creation", CaughtBy::RuleTests),
+    ("open-ignores-evidence", CaughtBy::RuleTests),
+    ("open-ignores-lost-change", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
     ("partial-row-adopted", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),
