@@ -31,6 +31,11 @@ impl Mode {
     pub fn is_shared(self) -> bool {
         !matches!(self, Self::Memory | Self::Noop)
     }
+
+    /// Returns whether this mode issues IDs that it has reserved in advance.
+    pub(crate) fn has_buffer(self) -> bool {
+        matches!(self, Self::Buffered | Self::Local | Self::Memory)
+    }
 }
 
 impl fmt::Display for Mode {

@@ -1,5 +1,6 @@
 //! Aggregation and presentation of results.
 
+mod caveat;
 mod metric;
 mod page;
 mod plot;

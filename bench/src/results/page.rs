@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 
 use clap::ValueEnum as _;
 
+use super::caveat;
 use super::metric::{amount, count, duration};
 use super::plot::{Line, Plot};
-use super::row::{Case, Row};
+use super::row::{Case, Row, size_text};
 use super::table::{self, Column};
 use crate::environment::Fact;
 use crate::mode::Mode;
@@ -25,8 +26,8 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
 
     let columns = table::columns(rows);
-    let no_caption = "";
-    section(&mut page, "Results", no_caption, &(tables(&columns) + &legend(rows, &columns)));
+    let caveat = caveat::sentences(rows).join(" ");
+    section(&mut page, "Results", &caveat, &(tables(&columns) + &legend(rows, &columns)));
 
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
@@ -48,6 +49,7 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
         section(&mut page, "Block size", &caption, &blocks.svg());
     }
 
+    let no_caption = "";
     section(&mut page, "Environment", no_caption, &list(facts));
     page + "</main>\n</body>\n</html>\n"
 }
@@ -204,14 +206,6 @@ fn blocks(rows: &[&Row]) -> Plot {
     let ticks = (0..=4).map(|quarter| count(quarter) * end / 4.0);
     let ticks = ticks.map(|seconds| (seconds, format!("{seconds:.1} s")));
     Plot { ticks: ticks.collect(), lines, show: amount, dots: false }
-}
-
-fn size_text((clients, callers): (u64, u64)) -> String {
-    let plural = if clients == 1 { "" } else { "s" };
-    match callers {
-        1 => format!("{clients} client{plural}"),
-        _ => format!("{clients} client{plural} x {callers} callers"),
-    }
 }
 
 fn index(place: usize) -> f64 {

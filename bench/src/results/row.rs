@@ -58,6 +58,12 @@ impl Row {
         self.trials.len() as u64
     }
 
+    /// Counts the rounds in which no client completed a reservation.
+    pub(crate) fn rounds_without_reservation(&self) -> usize {
+        let [_, reservations, ..] = &METRICS;
+        self.values(reservations).filter(|rate| *rate == 0.0).count()
+    }
+
     /// Returns the median IDs per second.
     pub(crate) fn ids(&self) -> f64 {
         self.median(&METRICS[0])
@@ -115,6 +121,15 @@ pub(crate) fn compare(rows: &mut [Row]) {
         let to_first_size = first(&|case| case.mode == mode);
         rows[index].to_first_mode = to_first_mode;
         rows[index].to_first_size = to_first_size;
+    }
+}
+
+/// Describes the numbers of clients and callers of a case.
+pub(super) fn size_text((clients, callers): (u64, u64)) -> String {
+    let plural = if clients == 1 { "" } else { "s" };
+    match callers {
+        1 => format!("{clients} client{plural}"),
+        _ => format!("{clients} client{plural} x {callers} callers"),
     }
 }
 

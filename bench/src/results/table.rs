@@ -1,5 +1,6 @@
 //! The plain-text results table.
 
+use super::caveat;
 use super::metric::{METRICS, Metric, times};
 use super::row::Row;
 
@@ -7,8 +8,12 @@ use super::row::Row;
 pub(crate) type Column = Vec<String>;
 
 /// Formats the rows as an aligned table with a header line.
+///
+/// A warning follows the table if a mode with a buffer had a round without a reservation.
 pub fn table(rows: &[Row]) -> String {
-    lines(&columns(rows))
+    let table = lines(&columns(rows));
+    let caveat = caveat::sentences(rows).join("\n");
+    if caveat.is_empty() { table } else { format!("{table}\n\n{caveat}") }
 }
 
 /// Builds the columns, omitting those that carry no information.

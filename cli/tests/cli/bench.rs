@@ -150,7 +150,9 @@ fn real_time_benchmark_that_issued_nothing_fails() {
 #[ignore = "real-time: runs a benchmark"]
 fn real_time_default_output_is_a_table() {
     let env = TestEnv::embedded();
-    let shown = env.run(&["bench", "mine", "--mode=noop,buffered", "--duration=2s", "--repeat=1"]);
+    // With small blocks, the round includes reservations even on a slow machine.
+    let arguments = ["bench", "mine", "--mode=noop,buffered", "--block=100"];
+    let shown = env.run(&[&arguments[..], &["--duration=2s", "--repeat=1"]].concat());
     let lines: Vec<&str> = shown.lines().collect();
     let heading: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(
@@ -164,6 +166,19 @@ fn real_time_default_output_is_a_table() {
     --- exit 0
     note: dropped temporary sequence mine; its row remains in the store
     ");
+}
+
+#[test]
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_round_without_a_reservation_is_reported() {
+    let env = TestEnv::embedded();
+    // Each client's first block outlasts the run.
+    let arguments = ["bench", "--mode=buffered", "--block=1000000", "--rate=1000", "--clients=2"];
+    let shown = env.run(&[&arguments[..], &BRIEF, &["--processes", "--html=page.html"]].concat());
+    for output in [shown, env.read("page.html")] {
+        let warning = "Mode buffered with 2 clients completed no reservation in its only round.";
+        assert!(output.contains(warning), "{output}");
+    }
 }
 
 #[test]
