@@ -104,11 +104,12 @@ async fn postgres(url: &str, options: &SourceOptions) -> Result<Postgres, Error>
     }
     let connected = Postgres::connect(server, options.timeout).await;
     connected.map_err(|error| {
-        let used_pgpass = options.password.is_none() && error.to_string() == WRONG_PASSWORD;
-        match sql::pgpass_problem().filter(|_| used_pgpass) {
-            Some(problem) => error.with_hint(problem),
-            None => error,
+        if options.password.is_some() || error.to_string() != WRONG_PASSWORD {
+            return error;
         }
+        // The driver does not say whether it has found a password by itself.
+        let hint = "the password is missing or wrong: set LSEQ_SOURCE_PASSWORD_FILE or PGPASSWORD";
+        error.with_hint(sql::pgpass_problem().as_deref().unwrap_or(hint))
     })
 }
 

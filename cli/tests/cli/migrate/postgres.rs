@@ -311,6 +311,7 @@ fn sources_a_password_comes_from_a_file() {
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
         let refused = env.run(&discover);
         assert!(refused.contains("--- exit 1\n") && !refused.contains(password), "{refused}");
+        assert_contains!(refused, "set LSEQ_SOURCE_PASSWORD_FILE");
         env.with(variable, &file.display().to_string()).ok(&discover);
     }
     // The driver ignores a world-readable file, and the server only reports a wrong password.
