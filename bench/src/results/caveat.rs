@@ -4,7 +4,7 @@ use super::row::{Row, size_text};
 
 const ADVICE: [&str; 2] = [
     "Such a round only issues IDs that were reserved earlier, so its rate is not a sustained rate.",
-    "Increase --duration until a round spans several blocks. A default block can last a minute.",
+    "A default block can last a minute, so use --duration 2m or more to include several blocks.",
 ];
 
 /// Returns the sentences of the warning, or none if no row needs it.
