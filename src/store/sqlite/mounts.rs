@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use crate::store::{StoreError, refused};
+use crate::store::StoreError;
+#[cfg(any(target_os = "linux", target_os = "android"))]
+use crate::store::refused;
 
 /// Refuses a path on a file system that other machines may write to as well.
 ///
@@ -67,6 +69,7 @@ pub(super) fn refuse_mounted_file(_: &Path, _: &Path) -> Result<(), StoreError> 
 
 /// Returns the name of a network, cluster or VM-shared file system from its statfs(2) `f_type`.
 /// FUSE is included because a local FUSE mount cannot be distinguished from a remote one.
+#[cfg(any(target_os = "linux", target_os = "android", test))]
 fn shared_file_system(f_type: u32) -> Option<&'static str> {
     Some(match f_type {
         0x0000_6969 => "NFS",
