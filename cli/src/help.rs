@@ -23,7 +23,7 @@ const MANUAL: &str = concat!(
     "Manual (messages cite its pages by paths such as docs/guarantee.md):\n",
     "  Release archive        Beside this program\n",
     "  Image, Debian package  /usr/share/doc/lseq\n",
-    "  Source repository      ",
+    "  Source code            Your clone, or ",
     env!("CARGO_PKG_REPOSITORY"),
 );
 
