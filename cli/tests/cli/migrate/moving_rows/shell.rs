@@ -27,7 +27,7 @@ impl<'e> Shell<'e> {
         let mut printed = String::new();
 
         for line in block.lines() {
-            if line.starts_with("export ") {
+            if line.starts_with("export ") || line.starts_with("unset ") {
                 self.exports.push(line.to_owned());
                 continue;
             }
