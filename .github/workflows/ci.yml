@@ -24,7 +24,7 @@ jobs:
     container:
       image: rust:1.95.0-bookworm
       options: --init --privileged
-    timeout-minutes: 180
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
