@@ -102,7 +102,7 @@ fn stock_files_crash_reissues_no_id() {
     let live = keyspace();
     let (env, tickets) = (&live.env, Tickets::create(&live.env));
     let (mut issued, mut rollbacks, mut key_rollbacks) = (BTreeSet::new(), 0, 0);
-    // Only a crash that loses writes exercises the protection: about one in four on three nodes.
+    // Only a crash that loses writes exercises the protection. On three nodes, most lose none.
     for crashes in 1..=10 * wanted + 40 {
         let keys: Vec<_> =
             (0..2).flat_map(|key| [format!("old-{key}"), format!("new-{crashes}-{key}")]).collect();
