@@ -45,7 +45,7 @@ pub(crate) enum Bench {
     /// Count failed requests and repeated IDs while databases fail
     /// (LSEQ outage|nextval|scale|change); requires `cluster up --stock --backend maven`
     Availability(Arguments),
-    /// Compare with CosId, or with Redis and PostgreSQL (LSEQ generators|servers)
+    /// Compare with other generators, or with Redis and PostgreSQL (LSEQ generators|servers)
     Compare(Arguments),
     /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
     Java(Arguments),

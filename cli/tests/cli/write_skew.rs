@@ -1,4 +1,4 @@
-//! The write skew example in examples/on_duty.rs: at least two people must stay on duty.
+//! The write skew example in `examples/on_duty.rs`: at least two people must stay on duty.
 
 use std::thread;
 
