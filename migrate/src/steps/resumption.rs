@@ -190,7 +190,7 @@ impl Resumption {
 }
 
 /// Returns whether the entry has a counter that cannot pass `last`, the ID to resume after. Without
-/// such an ID, the counter must be able to pass the boundary.
+/// such an ID, the boundary takes its place.
 async fn has_fenced_counter(source: &mut Database, planned: &Planned, last: Option<i64>) -> bool {
     let counter = planned.supply.without_columns();
     let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));

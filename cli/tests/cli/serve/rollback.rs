@@ -114,7 +114,7 @@ fn stock_files_crash_reissues_no_id() {
             assert_contains!(String::from_utf8_lossy(&output.stderr), "lseq recover");
             new.extend(alloc_after_refusal(env));
             new.extend(alloc_after_refusal(&live.new_env()));
-            // A refusal proves no loss, but a row that is still behind the printed IDs does.
+            // A refusal does not prove a loss, but a row that is still behind the printed IDs does.
             let lost = lost_ids(&live, "orders", last_issued);
             println!("crash {crashes} lost {lost} issued IDs of `orders`");
             rollbacks += usize::from(lost > 0);
