@@ -13,7 +13,7 @@ BLOCK_SIZES = (1_000, 1_000_000)
 
 
 def run(options: Namespace) -> None:
-    class_path = options.class_path or build(options.lseq)
+    class_path = build(options.lseq)
     with redis() as port:
         ours = partial(lamport_seq, options)
         theirs = partial(cosid, options, class_path, port)

@@ -33,7 +33,6 @@ def main() -> None:
     commands = parser.add_subparsers(required=True)
 
     command = commands.add_parser("generators", help=generators.__doc__)
-    command.add_argument("--class-path", help="use this build of clients/java/bench")
     add_timing(command, warm_up=5, duration=5)
     command.set_defaults(run=generators.run)
 
