@@ -39,13 +39,25 @@ impl Connections {
         ]
     }
 
+    fn ids(&mut self) -> [i64; 3] {
+        let [postgres, redis, http] = self.request();
+        let body: Value = serde_json::from_str(&http).expect(&http);
+        [postgres.as_str(), redis.trim_start_matches(':'), body["id"].as_str().expect(&http)]
+            .map(|id| id.parse().expect(id))
+    }
+
     /// Asserts that the connections receive consecutive IDs, and returns the first.
     fn allocate(&mut self) -> i64 {
-        let [postgres, redis, http] = self.request();
-        let first: i64 = postgres.parse().expect(&postgres);
-        assert_eq!(redis, format!(":{}", first + 1));
-        assert!(http.contains(&format!("\"{}\"", first + 2)), "{http}");
+        let [first, others @ ..] = self.ids();
+        assert_eq!(others, [first + 1, first + 2]);
         first
+    }
+
+    /// Asserts that the connections receive increasing IDs above `last`. They may have a gap,
+    /// because a server can resume before it reads the recovery's notice, which burns its buffer.
+    fn assert_resumed_above(&mut self, last: i64) {
+        let ids @ [first, second, third] = self.ids();
+        assert!(last < first && first < second && second < third, "{ids:?} after {last}");
     }
 
     fn assert_refused(&mut self, message: &str) {
@@ -153,7 +165,7 @@ fn real_time_s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
     server.wait_for_log(RESUMED, 1);
     connections.wait_for_stopped(0);
     assert!(server.get("/readyz").contains("200"));
-    assert!(connections.allocate() > 100);
+    connections.assert_resumed_above(100);
 }
 
 #[test]
@@ -176,7 +188,7 @@ fn real_time_s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recov
 
         env.ok(&["recover", "--execute"]);
         connections.wait_for_stopped(0);
-        assert!(connections.allocate() > 50, "{damage}");
+        connections.assert_resumed_above(50);
     }
 }
 
