@@ -45,6 +45,7 @@ pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;
 use crate::handle::StoreHandle;
+use crate::protocol::{Answer, IfDown, Retry};
 use crate::recording::MaybeRecorder;
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Entropy, OsEntropy, TIMEOUT, Tag};
@@ -193,8 +194,11 @@ impl Catalog {
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
         let compare = |Listed { name, mut row }| async move {
             let Operation { protocol, deadline, .. } = self.operation(&name).await?;
-            if row.as_ref().map_or(true, Row::may_be_partial) {
-                row = protocol.try_all_replicas(deadline).await.map_or(row, Ok);
+            if row.as_ref().map_or(true, Row::may_be_partial)
+                && let Answer::Found(whole) =
+                    protocol.ask_all_replicas(IfDown::Continue, &mut Retry::until(deadline)).await?
+            {
+                row = Ok(whole);
             }
             SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
         };

@@ -15,7 +15,7 @@ use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
 use crate::evidence::Verdict;
 use crate::handle::RecordFields;
-use crate::protocol::{Creator, Plan, Position, Protocol, Retry, creation_grace};
+use crate::protocol::{Creator, IfDown, Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::runtime::boxed;
 use crate::store::{Change, RecordKind, Row, Swapped};
@@ -95,7 +95,7 @@ impl Operation {
             Err(Error::NotAdopted { .. }) => {}
             _ => return info,
         }
-        self.protocol.ask_all_replicas(&mut Retry::until(self.deadline)).await?;
+        self.protocol.ask_all_replicas(IfDown::Wait, &mut Retry::until(self.deadline)).await?;
         self.read_info().await
     }
 

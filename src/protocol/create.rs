@@ -8,10 +8,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::Protocol;
 use super::protection::Opened;
 use super::retry::Retry;
 use super::retry::halfway_to;
+use super::{Answer, IfDown, Protocol};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};
 use crate::runtime::{Backoff, boxed};
@@ -46,9 +46,10 @@ impl Protocol {
             if !is_whole && std::mem::take(&mut may_lag) {
                 // Other replicas may have what is missing (S37). But a name without any trace is
                 // normally just unknown, and looking it up must work while a replica is down.
-                if row.is_some() || creation.is_some() {
-                    self.ask_all_replicas(&mut Retry::until(deadline)).await?;
-                } else if self.try_all_replicas(deadline).await.is_none() {
+                let has_trace = row.is_some() || creation.is_some();
+                let if_down = if has_trace { IfDown::Wait } else { IfDown::Continue };
+                let answer = self.ask_all_replicas(if_down, &mut Retry::until(deadline)).await?;
+                if !has_trace && !matches!(answer, Answer::Found(_)) {
                     return Ok(None);
                 }
                 continue;

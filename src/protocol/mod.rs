@@ -118,6 +118,7 @@ pub use self::protection::Follower;
 pub(crate) use self::protection::resume_recovered;
 pub(crate) use self::protection::{Position, escalated, stop_all_if_restored};
 use self::protection::{Protection, Purpose};
+pub(crate) use self::replicas::{Answer, IfDown};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;

@@ -5,7 +5,7 @@
 //! a new replica only those of the last commit, and so does a commit that follows a `TRUNCATE`.
 //! Taken for an adopted row, it would make a descending sequence run back through its IDs.
 
-use super::{Protocol, Retry};
+use super::{Answer, IfDown, Protocol, Retry};
 use crate::error::{Error, StopCause};
 use crate::evidence::{RepairWrite, Urgency};
 use crate::runtime::boxed;
@@ -53,13 +53,11 @@ impl Protocol {
             Origin::Unknown => self.store.replicas().is_some(),
         };
         if needs_replicas && reach == Reach::Quorum {
-            let has_identity =
-                self.ask_all_replicas(retry).await?.is_some_and(|row| row.created.is_some());
-            return Ok(Completion::ReadAgain(if has_identity {
-                Reach::Quorum
-            } else {
-                Reach::All
-            }));
+            let reach = match self.ask_all_replicas(IfDown::Wait, retry).await? {
+                Answer::Found(Row { created: Some(_), .. }) => Reach::Quorum,
+                _ => Reach::All,
+            };
+            return Ok(Completion::ReadAgain(reach));
         }
 
         // If no replica and no watermark has a definition, the row was adopted before it had

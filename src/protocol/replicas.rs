@@ -19,6 +19,26 @@ use crate::store::{DurableWatermark, Replicas, Row};
 /// How long to wait for a read that the client can do without. One stalled replica delays it.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// What a caller does while a replica is down.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfDown {
+    /// It continues with what a quorum has shown, and issues no ID from that.
+    Continue,
+    /// It retries, and fails with a retryable error at its deadline.
+    Wait,
+    /// It waits, and shares its evidence that the row is behind, so that other clients wait too.
+    Publish,
+}
+
+/// What all replicas together have under a name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Found(Row),
+    Absent,
+    /// They were not asked, or one has not responded.
+    Unknown,
+}
+
 impl Protocol {
     /// Returns the replicas that must confirm a loss. A client that continues from a watermark
     /// store needs none, because that database knows every ID.
@@ -42,51 +62,43 @@ impl Protocol {
     #[boxed]
     pub(super) async fn read_after_lag(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         self.state.begin_lag();
-        self.seek_missing_writes(retry).await?;
+        self.ask_all_replicas(IfDown::Publish, retry).await?;
         self.read_and_complete(retry).await
     }
 
-    /// Reads the row from every replica. Fails with a retryable error while one is down.
+    /// Copies the row, its creation record and its evidence to the replicas that lack them. This is
+    /// no serial read, so the caller must repeat its own before it uses or stops the sequence.
     #[boxed]
-    pub(crate) async fn ask_all_replicas(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        let Some(replicas) = self.store.replicas() else { return self.read_serially(retry).await };
-        let read = self.retry_read(retry, |p, until| replicas.read_row_from_all(p.name(), until));
-        let row = read.await?;
-        self.repair_evidence(row, retry.deadline).await;
-        Ok(row)
-    }
+    pub(crate) async fn ask_all_replicas(
+        &self,
+        if_down: IfDown,
+        retry: &mut Retry,
+    ) -> Result<Answer, Error> {
+        let is_wanted = if_down != IfDown::Continue || self.asks_all_replicas();
+        let Some(replicas) = self.store.replicas().filter(|_| is_wanted) else {
+            return Ok(Answer::Unknown);
+        };
+        let (name, deadline) = (self.name(), retry.deadline);
+        let read = |until| replicas.read_row_from_all(name, until);
 
-    /// Like [`ask_all_replicas`](Self::ask_all_replicas), for a caller that must also work while a
-    /// replica is down. Returns the row if all of them have responded, and one has it.
-    #[boxed]
-    pub(crate) async fn try_all_replicas(&self, deadline: Instant) -> Option<Row> {
-        let read = self.replicas_to_ask()?.read_row_from_all(self.name(), soon(deadline));
-        let row = read.await.ok()?;
-        self.repair_evidence(row, deadline).await;
-        row
-    }
-
-    /// Like [`ask_all_replicas`](Self::ask_all_replicas), for a row that is behind what this client
-    /// knows. While the client waits for a replica, the others must not use the row either.
-    #[boxed]
-    pub(super) async fn seek_missing_writes(&self, retry: &mut Retry) -> Result<(), Error> {
-        tracing::info!(
-            sequence = %self.name(),
-            "a quorum of replicas lacks writes to the row; reading it from all replicas"
-        );
-        if self.try_all_replicas(retry.deadline).await.is_some() {
-            return Ok(());
+        let found = read(soon(deadline)).await;
+        if if_down == IfDown::Publish {
+            tracing::info!(sequence = %name, "a quorum of replicas lacks writes to the row");
+            if !matches!(found, Ok(Some(_))) {
+                self.share_evidence(deadline).await;
+            }
         }
+        let row = match found {
+            Ok(row) => row,
+            Err(_) if if_down == IfDown::Continue => return Ok(Answer::Unknown),
+            Err(_) => self.retry_read(retry, |_, until| read(until)).await?,
+        };
 
-        self.share_evidence(retry.deadline).await;
-        self.ask_all_replicas(retry).await.map(drop)
-    }
-
-    /// Replicas that have missed a row's writes have probably missed its evidence too.
-    async fn repair_evidence(&self, row: Option<Row>, deadline: Instant) {
+        // Replicas that have missed a row's writes have probably missed its evidence too.
         if let Some(row) = row.filter(|row| !row.is_key()) {
-            drop(self.locations.read_evidence_from_all(self.name(), &row, soon(deadline)).await);
+            drop(self.locations.read_evidence_from_all(name, &row, soon(deadline)).await);
         }
+        Ok(row.map_or(Answer::Absent, Answer::Found))
     }
 }
 

@@ -10,12 +10,13 @@ use super::Plan;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::records::RecordSearch;
 use super::source::{Observation, ScannedColumn, Source, Unreadable};
-use crate::catalog::{Catalog, moves};
+use crate::catalog::{Catalog, Operation, moves};
 use crate::error::{Error, StopCause};
 use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Repair, Verdict, WatermarkKind,
     WatermarkOrigin, WatermarkReport,
 };
+use crate::protocol::{IfDown, Retry};
 use crate::runtime::{boxed, deadline};
 use crate::store::{Change, DurableWatermark, Record, Row};
 use crate::values::{Definition, SequenceName};
@@ -262,8 +263,8 @@ pub(super) async fn gather(
     };
     let may_lag = !row.is_some_and(is_current) || watermarks.is_missed_by(row.as_ref());
     if may_lag && catalog.store.store().replicas().is_some() {
-        let operation = catalog.operation(&name).await?;
-        operation.protocol.try_all_replicas(operation.deadline).await;
+        let Operation { protocol, deadline, .. } = catalog.operation(&name).await?;
+        protocol.ask_all_replicas(IfDown::Continue, &mut Retry::until(deadline)).await?;
     }
 
     // Read the row again, after the watermarks and records. Otherwise a concurrent reservation

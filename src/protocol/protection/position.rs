@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::Opened;
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkReport};
-use crate::protocol::{Protocol, Retry};
+use crate::protocol::{Answer, IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::Row;
 
@@ -38,7 +38,10 @@ impl Protocol {
     #[boxed]
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
         let (mut row, mut evidence) = self.read_position(deadline).await?;
-        if evidence.is_missed_by(row.as_ref()) && self.try_all_replicas(deadline).await.is_some() {
+        if evidence.is_missed_by(row.as_ref())
+            && let Answer::Found(_) =
+                self.ask_all_replicas(IfDown::Continue, &mut Retry::until(deadline)).await?
+        {
             (row, evidence) = self.read_position(deadline).await?;
         }
 

@@ -17,7 +17,7 @@ use crate::evidence::{
     Kind, Repair, RepairWrite, Urgency, Verdict, WatermarkKind, WatermarkReport,
 };
 use crate::handle::SequenceState;
-use crate::protocol::{Protocol, Retry};
+use crate::protocol::{IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Row, Swapped};
 
@@ -72,7 +72,7 @@ impl Protocol {
         if self.asks_all_replicas() && evidence.is_missed_by(Some(&row)) {
             let retry = &mut Retry::until(deadline);
             self.state.watermarks.remember(evidence, Some(&row));
-            self.seek_missing_writes(retry).await?;
+            self.ask_all_replicas(IfDown::Publish, retry).await?;
             row = self.read_or_repair(retry).await?;
         }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::evidence::{Access, Urgency, WatermarkReport};
-use crate::protocol::{Protocol, Retry};
+use crate::protocol::{IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::{Row, StoreFuture};
 
@@ -74,7 +74,7 @@ impl Protocol {
         let mut evidence = evidence?;
         evidence.decisions = decisions?;
         if self.asks_all_replicas() && evidence.is_missed_by(row.as_ref()) {
-            self.seek_missing_writes(retry).await?;
+            self.ask_all_replicas(IfDown::Publish, retry).await?;
             row = self.find(deadline).await?;
         }
 

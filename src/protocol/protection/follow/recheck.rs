@@ -13,7 +13,7 @@ use super::check::CHECK_TIMEOUT;
 use crate::error::{Error, StopCause};
 use crate::handle::StoreHandle;
 use crate::protocol::protection::publish::publish_sequence;
-use crate::protocol::{Protocol, Verify, stop_all_if_restored};
+use crate::protocol::{IfDown, Protocol, Retry, Verify, stop_all_if_restored};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::values::SequenceName;
@@ -96,7 +96,7 @@ impl Protocol {
     /// Resumes the sequence if a new process would accept its row, and that has reached every
     /// position that this client knows.
     async fn resume_if_usable(&self, cause: &StopCause, deadline: Instant) -> Result<(), Error> {
-        self.try_all_replicas(deadline).await;
+        self.ask_all_replicas(IfDown::Continue, &mut Retry::until(deadline)).await?;
         let position = self.position(deadline).await?;
         let Some(row) = position.row.filter(|_| position.stop.is_none()) else { return Ok(()) };
 
