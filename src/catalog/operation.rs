@@ -15,7 +15,7 @@ use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
 use crate::evidence::Verdict;
 use crate::handle::RecordFields;
-use crate::protocol::{Creator, IfDown, Plan, Position, Protocol, Retry, creation_grace};
+use crate::protocol::{Answer, Creator, IfDown, Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::runtime::boxed;
 use crate::store::{Change, RecordKind, Row, Swapped};
@@ -82,7 +82,10 @@ impl Operation {
     }
 
     /// Returns the sequence's state, and the stop that its evidence calls for.
-    pub(crate) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
+    pub(crate) async fn info(
+        &self,
+        if_down: IfDown,
+    ) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
         let info = self.read_info().await;
         if !self.protocol.asks_all_replicas() {
             return info;
@@ -91,12 +94,26 @@ impl Operation {
         // Other replicas may have what is missing (S37).
         match &info {
             Ok((_, Some(stop))) | Err(Error::Stopped(stop))
-                if matches!(stop.cause, StopCause::Missing | StopCause::RolledBack { .. }) => {}
+                if matches!(
+                    stop.cause,
+                    StopCause::Missing
+                        | StopCause::RolledBack { .. }
+                        | StopCause::KeyRolledBack { .. }
+                ) => {}
             Err(Error::NotAdopted { .. }) => {}
             _ => return info,
         }
-        self.protocol.ask_all_replicas(IfDown::Wait, &mut Retry::until(self.deadline)).await?;
-        self.read_info().await
+        let retry = &mut Retry::until(self.deadline);
+        if self.protocol.ask_all_replicas(if_down, retry).await? != Answer::Unknown {
+            return self.read_info().await;
+        }
+
+        tracing::warn!(
+            target: "lamport_seq::watermarks", sequence = %self.protocol.name(),
+            hint = "if the node will return, wait for it before you recover the sequence",
+            "a replica has not responded, and may have the writes that the others lack"
+        );
+        info
     }
 
     #[boxed]

@@ -9,7 +9,7 @@ use super::{Catalog, SequenceInfo};
 use crate::error::Error;
 use crate::evidence::WatermarkState;
 use crate::handle::OUTAGE_TIMEOUT;
-use crate::protocol::{Parent, Protocol, escalated};
+use crate::protocol::{IfDown, Parent, Protocol, escalated};
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Key, SequenceName};
@@ -18,7 +18,7 @@ use crate::values::{Key, SequenceName};
 pub(super) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<SequenceInfo, Error> {
     catalog
         .run(name, |operation| async move {
-            let mut read = operation.info().await;
+            let mut read = operation.info(IfDown::Wait).await;
             let may_have_lost_writes = match &read {
                 Ok((_, stop)) => stop.is_some(),
                 Err(error) => matches!(error, Error::Stopped(_) | Error::NotAdopted { .. }),
@@ -26,7 +26,7 @@ pub(super) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Sequen
             if may_have_lost_writes
                 && operation.protocol.repair(operation.deadline).await?.is_some()
             {
-                read = operation.info().await;
+                read = operation.info(IfDown::Wait).await;
             }
 
             let (info, stop) = read?;
@@ -35,9 +35,12 @@ pub(super) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Sequen
         .await
 }
 
-/// Like [`get`](Catalog::get), but reports lost writes in [`SequenceInfo::rollback`].
+/// Like [`get`](Catalog::get), but reports lost writes in [`SequenceInfo::rollback`], and does not
+/// wait for a replica that may still have them.
 pub async fn inspect(catalog: &Catalog, name: &SequenceName) -> Result<SequenceInfo, Error> {
-    catalog.run(name, |operation| async move { Ok(operation.info().await?.0) }).await
+    catalog
+        .run(name, |operation| async move { Ok(operation.info(IfDown::Continue).await?.0) })
+        .await
 }
 
 /// Like [`inspect`], for one key. An unused key is in its initial state.
@@ -48,7 +51,7 @@ pub async fn inspect_key(
 ) -> Result<SequenceInfo, Error> {
     catalog
         .run(name, |operation| async move {
-            let (parent, _) = operation.info().await?;
+            let (parent, _) = operation.info(IfDown::Continue).await?;
             if !parent.per_key {
                 return Err(Error::NotPerKey { sequence: parent.name });
             }

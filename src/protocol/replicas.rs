@@ -103,6 +103,6 @@ impl Protocol {
 }
 
 /// Returns the deadline of an optional read, which leaves the caller at least half of its time.
-fn soon(deadline: Instant) -> Instant {
+pub(super) fn soon(deadline: Instant) -> Instant {
     halfway_to(deadline).min(Instant::now() + OPTIONAL_READ_TIMEOUT)
 }

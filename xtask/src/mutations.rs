@@ -159,6 +159,7 @@ const MUTATIONS: [(&str, CaughtBy); 132] = [
     ("replicas-lagging-write-owned", CaughtBy::RuleTests),
     ("replicas-left-stale", CaughtBy::RuleTests),
     ("replicas-unasked", CaughtBy::RuleTests),
+    ("replicas-unawaited", CaughtBy::RuleTests),
     ("reserve-filled-once", CaughtBy::ClaimSimulation),
     ("reserve-ignores-idle", CaughtBy::ClaimSimulation),
     ("restore-presumed-after-crash", CaughtBy::RuleTests),

@@ -11,7 +11,8 @@ use super::position::CLONE_ADVICE;
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{KeyWatermark, RecentKey};
 use crate::handle::SequenceState;
-use crate::protocol::{Protocol, Retry};
+use crate::protocol::replicas::soon;
+use crate::protocol::{IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
@@ -65,7 +66,9 @@ impl Protocol {
     /// Stops this per-key sequence if one of its most recent keys was rolled back. The caller must
     /// publish the stop.
     pub(super) async fn check_recent_keys(&self, deadline: Instant) -> Result<(), Error> {
-        let Some((key, stop)) = self.lost_recent_key(deadline).await? else { return Ok(()) };
+        let Some((key, stop)) = self.lost_recent_key(IfDown::Wait, deadline).await? else {
+            return Ok(());
+        };
         if stop.advice.is_none() {
             self.state.watermarks.remember_lost_key(key);
         }
@@ -78,6 +81,7 @@ impl Protocol {
     /// Older keys need no check: a restore that lost any of these reservations lost the latest one.
     pub(super) async fn lost_recent_key(
         &self,
+        if_down: IfDown,
         deadline: Instant,
     ) -> Result<Option<(KeyWatermark, Arc<Stop>)>, Error> {
         // With a declared watermark store, such a key is repaired when it is next used (S30).
@@ -89,7 +93,8 @@ impl Protocol {
         let keys: Vec<RecentKey> = self.retry_locations(&mut Retry::until(deadline), read).await?;
         let checks = keys.iter().map(|RecentKey { key, .. }| async move {
             let mut retry = Retry::until(deadline);
-            self.retry_read(&mut retry, |p, until| Box::pin(p.loss_of_key(key, until))).await
+            self.retry_read(&mut retry, |p, until| Box::pin(p.loss_of_key(key, if_down, until)))
+                .await
         });
 
         for (cause, RecentKey { key, may_be_clone }) in
@@ -114,6 +119,7 @@ impl Protocol {
     async fn loss_of_key(
         &self,
         key: &KeyWatermark,
+        if_down: IfDown,
         deadline: Instant,
     ) -> Result<Option<StopCause>, StoreError> {
         if !self.may_have_lost(key, deadline).await {
@@ -125,7 +131,11 @@ impl Protocol {
         if let Some(replicas) = self.replicas_to_ask()
             && found.as_ref().is_ok_and(|row| is_behind(*row, key))
         {
-            found = replicas.read_row_from_all(&key.name, deadline).await;
+            let read = |until| replicas.read_row_from_all(&key.name, until);
+            found = match if_down {
+                IfDown::Continue => read(soon(deadline)).await.or(found),
+                IfDown::Wait | IfDown::Publish => read(deadline).await,
+            };
         }
 
         match found {

@@ -53,7 +53,7 @@ impl Protocol {
 
         if stop.is_none() && row.is_some_and(|row| row.is_per_key()) {
             self.state.set_per_key(true);
-            stop = self.lost_recent_key(deadline).await?.map(|(_, stop)| stop);
+            stop = self.lost_recent_key(IfDown::Continue, deadline).await?.map(|(_, stop)| stop);
         }
         Ok(Position { row, evidence, stop })
     }

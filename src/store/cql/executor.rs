@@ -299,7 +299,7 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
         }
         _ => {
             "the replicas that respond lack writes that another may have; retry when all nodes are \
-             up. If a node will not return, replace or remove it as in docs/guides/operations.md"
+             up. If a node will not return, replace it as in docs/guides/operations.md"
         }
     })
 }

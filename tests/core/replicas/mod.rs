@@ -2,6 +2,7 @@
 
 mod cluster;
 mod lagging;
+mod one_down;
 mod opening;
 mod restores;
 mod simulation;
