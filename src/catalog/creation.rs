@@ -97,7 +97,8 @@ impl Creation {
     }
 
     /// Like [`create_all`](Self::create_all), but passes the error of each name to `on_error`, and
-    /// continues without that name if it returns `Ok`.
+    /// continues without that name if it returns `Ok`. A sequence that exists, but waits for a
+    /// replica (S37), only causes a warning.
     #[boxed]
     pub async fn create_each(
         self,
@@ -105,11 +106,19 @@ impl Creation {
         names: &[SequenceName],
         on_error: &(dyn Fn(Error) -> Result<(), Error> + Sync),
     ) -> Result<(), Error> {
+        let report = |sequence: &SequenceName, error: Error| match &error {
+            Error::Unavailable { source: Some(cause), .. } if cause.awaits_replica() => {
+                tracing::warn!(%sequence, error = %cause, hint = cause.hint(), "not ready yet");
+                Ok(())
+            }
+            _ => on_error(error),
+        };
+
         let mut checked = Vec::new();
         for name in names {
             match self.check_columns(catalog, name).await {
                 Ok(()) => checked.push(name),
-                Err(error) => on_error(error)?,
+                Err(error) => report(name, error)?,
             }
         }
 
@@ -117,7 +126,7 @@ impl Creation {
         for name in checked {
             match self.write(catalog, name).await {
                 Ok(_) => waits.push(self.await_disk(catalog, name)),
-                Err(error) => on_error(error)?,
+                Err(error) => report(name, error)?,
             }
         }
         try_join_all(waits).await.map(drop)

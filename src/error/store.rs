@@ -19,6 +19,8 @@ struct Details {
     place: Option<Place>,
     /// Whether the store has failed its check only because it has lost rows.
     is_data_loss: bool,
+    /// Whether a quorum has responded, but lacks writes that another replica may have (S37).
+    awaits_replica: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +59,7 @@ impl StoreError {
             source: None,
             place: None,
             is_data_loss: false,
+            awaits_replica: false,
         }))
     }
 
@@ -121,6 +124,16 @@ impl StoreError {
 
     pub(crate) fn is_data_loss(&self) -> bool {
         self.0.is_data_loss
+    }
+
+    /// Marks a failed search for one row's missing writes. Other rows may well be usable.
+    pub(crate) fn awaiting_replica(mut self) -> Self {
+        self.details_mut().awaits_replica = true;
+        self
+    }
+
+    pub(crate) fn awaits_replica(&self) -> bool {
+        self.0.awaits_replica
     }
 
     /// Names what has failed, if it was not the store.

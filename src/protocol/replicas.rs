@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -14,7 +15,7 @@ use super::{Protocol, Retry};
 use crate::error::Error;
 use crate::evidence::Method;
 use crate::runtime::boxed;
-use crate::store::{DurableWatermark, Replicas, Row};
+use crate::store::{DurableWatermark, Replicas, Row, StoreError};
 
 /// How long to wait for a read that the client can do without. One stalled replica delays it.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -79,7 +80,8 @@ impl Protocol {
             return Ok(Answer::Unknown);
         };
         let (name, deadline) = (self.name(), retry.deadline);
-        let read = |until| replicas.read_row_from_all(name, until);
+        let read =
+            |until| replicas.read_row_from_all(name, until).map_err(StoreError::awaiting_replica);
 
         let found = read(soon(deadline)).await;
         if if_down == IfDown::Publish {
@@ -91,7 +93,7 @@ impl Protocol {
         let row = match found {
             Ok(row) => row,
             Err(_) if if_down == IfDown::Continue => return Ok(Answer::Unknown),
-            Err(_) => self.retry_read(retry, |_, until| read(until)).await?,
+            Err(_) => self.retry_read(retry, |_, until| Box::pin(read(until))).await?,
         };
 
         // Replicas that have missed a row's writes have probably missed its evidence too.

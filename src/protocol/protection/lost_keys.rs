@@ -134,7 +134,9 @@ impl Protocol {
             let read = |until| replicas.read_row_from_all(&key.name, until);
             found = match if_down {
                 IfDown::Continue => read(soon(deadline)).await.or(found),
-                IfDown::Wait | IfDown::Publish => read(deadline).await,
+                IfDown::Wait | IfDown::Publish => {
+                    read(deadline).await.map_err(StoreError::awaiting_replica)
+                }
             };
         }
 

@@ -34,7 +34,8 @@ impl CqlStore {
             _ => return Ok(found),
         };
 
-        self.select_row::<T>(from_all, name, deadline).await?;
+        let repair = self.select_row::<T>(from_all, name, deadline);
+        repair.await.map_err(StoreError::awaiting_replica)?;
         self.select_row(action, name, deadline).await
     }
 

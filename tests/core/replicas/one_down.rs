@@ -51,3 +51,31 @@ async fn s37_inspecting_a_lagging_quorum_stops_nothing() {
     assert_eq!(alloc(store.clone(), "orders").await.unwrap(), 3);
     assert_eq!(ticket().await.unwrap(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn s37_a_sequence_that_waits_for_a_replica_does_not_keep_a_server_from_starting() {
+    let damages: [fn(&mut Tables); 3] = [
+        |tables| tables.timestamps.clear(),
+        |tables| tables.definitions.clear(),
+        |tables| {
+            tables.timestamps.clear();
+            tables.creations.clear();
+        },
+    ];
+    let creation =
+        admin::Creation { definition: Definition::default(), is_per_key: false, may_exist: false };
+
+    for damage in damages {
+        let cluster = Cluster::start().await;
+        cluster.damage_all_but(0, damage);
+        cluster.stop_node(0);
+
+        let catalog = Catalog::new(&cluster.connect());
+        creation.create_each(&catalog, &[name("orders")], &Err).await.unwrap();
+        let new = creation.create_each(&catalog, &[name("new")], &Err).await;
+        assert_matches!(new, Err(Error::Unavailable { .. }));
+
+        cluster.start_nodes().await;
+        assert_eq!(cluster.alloc("orders").await.unwrap(), 2);
+    }
+}
