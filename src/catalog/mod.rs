@@ -45,7 +45,7 @@ pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;
 use crate::handle::StoreHandle;
-use crate::protocol::{Answer, IfDown, Retry};
+use crate::protocol::Retry;
 use crate::recording::MaybeRecorder;
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Entropy, OsEntropy, TIMEOUT, Tag};
@@ -192,14 +192,9 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
-        let compare = |Listed { name, mut row }| async move {
+        let compare = |Listed { name, row }| async move {
             let Operation { protocol, deadline, .. } = self.operation(&name).await?;
-            if row.as_ref().map_or(true, Row::may_be_partial)
-                && let Answer::Found(whole) =
-                    protocol.ask_all_replicas(IfDown::Continue, &mut Retry::until(deadline)).await?
-            {
-                row = Ok(whole);
-            }
+            let row = protocol.complete_listed(row, &mut Retry::until(deadline)).await?;
             SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
         };
         let rows = self.list_rows(after, limit).await?.into_iter();

@@ -6,7 +6,7 @@
 //! Taken for an adopted row, it would make a descending sequence run back through its IDs.
 
 use super::{Answer, IfDown, Protocol, Retry};
-use crate::error::{Error, StopCause};
+use crate::error::{Error, StopCause, Suggestion};
 use crate::evidence::{RepairWrite, Urgency};
 use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Row};
@@ -73,7 +73,42 @@ impl Protocol {
 
         let change = Change::Revive { to: row.timestamp, created };
         self.send_repair(RepairWrite::Change(Row { definition, ..row }, change), retry).await?;
+
+        // A widening does not move the row, so no watermark has it until the next reservation.
+        if let Some(definition) = definition.filter(|_| self.parent.is_none()) {
+            let name = self.name().as_str();
+            let widen = Suggestion::Widen { name, is_ascending: definition.increment_by() > 0 };
+            tracing::warn!(
+                target: "lamport_seq::watermarks", sequence = name, %definition,
+                hint = format!("if you had widened its bounds further, repeat that with {widen}"),
+                "the row had lost its definition, and now has the last one that was recorded"
+            );
+        }
         Ok(Completion::ReadAgain(reach))
+    }
+
+    /// Returns a row from a listing with the columns that it has lost, if the replicas that respond
+    /// or the evidence have them. Unlike [`complete`](Self::complete), this sends no write.
+    #[boxed]
+    pub(crate) async fn complete_listed(
+        &self,
+        mut listed: Result<Row, String>,
+        retry: &mut Retry,
+    ) -> Result<Result<Row, String>, Error> {
+        if listed.as_ref().map_or(true, Row::may_be_partial)
+            && let Answer::Found(row) = self.ask_all_replicas(IfDown::Continue, retry).await?
+        {
+            listed = Ok(row);
+        }
+
+        let Some(row) = listed.clone().ok().filter(Row::may_be_partial) else { return Ok(listed) };
+        match self.origin_of(&row, retry).await {
+            Ok(Origin::Partial(Row { created, definition, .. })) => {
+                Ok(Ok(Row { created, definition, ..row }))
+            }
+            Ok(_) | Err(Error::IsKey { .. } | Error::Stopped(_)) => Ok(listed),
+            Err(error) => Err(error),
+        }
     }
 
     async fn origin_of(&self, row: &Row, retry: &mut Retry) -> Result<Origin, Error> {

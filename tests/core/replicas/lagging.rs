@@ -48,6 +48,30 @@ async fn s10_a_definition_that_no_replica_has_returns_from_the_watermark() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s10_a_partial_row_is_listed_with_its_definition() {
+    let cluster = Cluster::start().await;
+    let list = async || Catalog::new(&cluster.connect()).list(None, 10).await.unwrap();
+    let whole = list().await;
+
+    cluster.damage_all(|tables| tables.definitions.clear());
+    assert_eq!(list().await, whole);
+    cluster.stop_node(0);
+    assert_eq!(list().await, whole);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s10_completing_a_row_warns_that_a_widening_may_be_lost() {
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    let cluster = Cluster::start().await;
+    Catalog::new(&cluster.connect()).alter("pins", None, Some(5_000_000)).await.unwrap();
+    cluster.damage_all(|tables| tables.definitions.clear());
+
+    assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
+    assert_contains!(log.text(), "had lost its definition", "999999", "alter --max N pins");
+}
+
+#[tokio::test(start_paused = true)]
 async fn s10_an_adopted_row_needs_all_replicas_only_if_it_was_used_without_watermarks() {
     let cluster = Cluster::start().await;
     cluster.damage_all(|tables| {
