@@ -2,6 +2,7 @@
 
 mod connection;
 mod metadata;
+mod replicas;
 mod scylladb;
 mod servers;
 

@@ -471,6 +471,12 @@ impl Schema {
             for listed in rows.iter().filter(|listed| !listed.is_key()) {
                 let Ok(mut row) = listed.row else { continue };
                 if row.may_be_partial() {
+                    // An adopted row that has been used looks the same, and needs nothing more.
+                    let read = || self.store.read_creation_from_quorum(&listed.name, deadline);
+                    if retry(deadline, read).await?.is_some() {
+                        continue;
+                    }
+
                     // Other replicas may have the row's identity, which a new one must not replace.
                     let read = || self.store.read_row_from_all(&listed.name, deadline);
                     match retry(deadline, read).await? {
