@@ -39,6 +39,9 @@ pub(super) struct Executor {
     pub(super) tables: Tables,
     pub(super) request_timeout: Duration,
     pub(super) suspects: Arc<Suspects>,
+    /// The same for reads at `ALL`. While a replica is down, those fail on healthy coordinators
+    /// too, which must not divert other requests.
+    suspects_at_all: Arc<Suspects>,
     prepared: RwLock<Prepared>,
     pub(super) leases_checked: AtomicBool,
     /// The ID of the `counters` table at the last schema check.
@@ -72,6 +75,7 @@ impl Executor {
             tables,
             request_timeout,
             suspects: Arc::default(),
+            suspects_at_all: Arc::default(),
             prepared: RwLock::default(),
             leases_checked: AtomicBool::new(false),
             counters_id: Mutex::default(),
@@ -147,7 +151,9 @@ impl Executor {
             Some(_) => None,
             None => key.map(|key| self.partition(action, key)),
         };
-        let route = Route::new(self.suspects.clone(), partition);
+        let needs_all = action.consistency() == Consistency::All;
+        let suspects = if needs_all { &self.suspects_at_all } else { &self.suspects };
+        let route = Route::new(suspects.clone(), partition);
 
         let response = if let Some(mut statement) = prepared {
             statement.set_timestamp(timestamp);

@@ -79,3 +79,22 @@ async fn s37_a_sequence_that_waits_for_a_replica_does_not_keep_a_server_from_sta
         assert_eq!(cluster.alloc("orders").await.unwrap(), 2);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn s38_a_follower_waits_for_a_dead_node_before_it_reads_from_all_replicas() {
+    let cluster = Cluster::start().await;
+    let _server = cluster.serve("orders").await;
+    cluster.stop_node(0);
+    cluster.state().tables[0] = Tables::default();
+    cluster.state().started[1] = Some(cluster.now());
+    sleep(2 * MINUTE).await;
+
+    cluster.state().reads_from_all = 0;
+    sleep(5 * MINUTE).await;
+    assert_matches!(cluster.state().reads_from_all, 1..=5);
+
+    cluster.state().slowest = Some(0);
+    cluster.start_nodes().await;
+    sleep(10 * SECOND).await;
+    assert_eq!(cluster.snapshot(0).definitions.len(), NAMES.len());
+}

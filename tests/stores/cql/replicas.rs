@@ -29,3 +29,21 @@ async fn adoption_needs_all_replicas_only_for_a_used_row_without_a_creation_reco
         assert_eq!(needs_all, !has_record);
     }
 }
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn a_failed_read_from_all_replicas_does_not_change_the_coordinator_of_other_requests() {
+    let down = DbError::Unavailable { consistency: Consistency::All, required: 3, alive: 2 };
+    let cluster =
+        Cluster::with_tables().each(|node| node.refuse("shop.sequences", down.clone(), ""));
+    let running = cluster.start().await;
+    let store = running.connect().await.unwrap();
+    let (name, deadline) = ("orders".parse().unwrap(), Instant::now() + TIMEOUT);
+
+    store.read(&name, deadline).await.unwrap();
+    store.replicas().unwrap().read_row_from_all(&name, deadline).await.unwrap_err();
+    store.read(&name, deadline).await.unwrap();
+
+    let coordinators: Vec<_> = running.requests("FROM shop.").iter().map(|it| it.node).collect();
+    assert_eq!(coordinators, [coordinators[0]; 3]);
+}

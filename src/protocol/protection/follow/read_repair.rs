@@ -18,6 +18,8 @@ use crate::values::SequenceName;
 
 /// The pause between two looks at the guard's latest poll, and after a replica has not responded.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The longest wait for a silent node. It may be up, and only out of this client's reach.
+const MAX_WAIT_FOR_NODES: Duration = Duration::from_secs(60);
 /// At most this many sequences are read per [`BATCH_INTERVAL`].
 const BATCH: usize = 5;
 const BATCH_INTERVAL: Duration = Duration::from_millis(200);
@@ -34,10 +36,22 @@ pub(super) async fn run(store: &StoreHandle, start: Start) {
             if have_changed(known, &nodes) {
                 match read_store(store, replicas, &nodes).await {
                     Ok(()) => *known = nodes,
-                    Err(error) => tracing::debug!(%error, "cannot read from all replicas yet"),
+                    Err(error) => {
+                        tracing::debug!(%error, "cannot read from all replicas yet");
+                        await_silent_nodes(store).await;
+                    }
                 }
             }
         }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Waits for the nodes that do not respond, without which another read would probably fail too.
+async fn await_silent_nodes(store: &StoreHandle) {
+    let end = Instant::now() + MAX_WAIT_FOR_NODES;
+    let has_silent_node = |nodes: Nodes| nodes.all.values().any(Option::is_none);
+    while Instant::now() < end && store.guard().latest_poll().is_some_and(has_silent_node) {
         sleep(PAUSE).await;
     }
 }
@@ -75,6 +89,7 @@ async fn read_store(
         let batch: Vec<_> = queue.drain(..queue.len().min(BATCH)).collect();
         let results = join_all(batch.iter().map(|name| read_sequence(store, replicas, name))).await;
 
+        let mut has_failed = false;
         for (name, result) in batch.into_iter().zip(results) {
             if let Err(error) = ignore_permanent(result) {
                 // After a further change, the sequences that were read need another pass.
@@ -82,8 +97,13 @@ async fn read_store(
                     return Err(error);
                 }
                 queue.push_back(name);
-                next_batch = Instant::now() + PAUSE;
+                has_failed = true;
             }
+        }
+
+        if has_failed {
+            next_batch = Instant::now() + PAUSE;
+            await_silent_nodes(store).await;
         }
         sleep_until(next_batch).await;
     }
