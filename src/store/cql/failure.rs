@@ -158,6 +158,12 @@ fn mentions_tombstones(reason: &str) -> bool {
     reason.to_ascii_lowercase().contains("tombstones")
 }
 
+/// Returns whether the coordinator regards too few replicas as alive to attempt the request.
+pub(super) fn is_unavailable(error: &ExecutionError) -> bool {
+    let ExecutionError::LastAttemptError(attempt) = error else { return false };
+    matches!(attempt, RequestAttemptError::DbError(DbError::Unavailable { .. }, _))
+}
+
 /// Returns whether a read exceeded the server's `tombstone_failure_threshold`.
 pub(super) fn is_tombstone_limit(error: &StoreError) -> bool {
     error.to_string().ends_with(TOO_MANY_TOMBSTONES)

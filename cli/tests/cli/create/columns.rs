@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use scylla::errors::DbError;
-use test_support::mock_cql::{Cluster, MockNode, SAFE};
+use scylla::statement::Consistency;
+use test_support::mock_cql::{Cluster, MockNode, SAFE, collection};
 use test_support::{assert_contains, example};
 use tokio::runtime::Runtime;
 
@@ -106,7 +107,7 @@ fn live_rows_of_a_concurrent_creator_are_no_reason_to_refuse() {
 /// An attempt to create `orders` on a mock cluster, which cannot complete a creation.
 struct Attempt {
     output: String,
-    table_reads: usize,
+    table_reads: Vec<Consistency>,
     has_written: bool,
 }
 
@@ -123,7 +124,7 @@ fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
     env.write("lseq.toml", "[columns]\norders = 'app.orders.id'");
     Attempt {
         output: env.run(&["create", "orders", "--config=lseq.toml", "--timeout", timeout]),
-        table_reads: running.requests("app.orders").len(),
+        table_reads: running.requests("app.orders").iter().map(|read| read.consistency).collect(),
         has_written: !running.requests("INSERT").is_empty(),
     }
 }
@@ -132,7 +133,23 @@ fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
 fn an_empty_table_is_read_once() {
     let attempt = create_on_mock("60s", |_| ());
     assert!(attempt.has_written, "{}", attempt.output);
-    assert_eq!(attempt.table_reads, 1);
+    assert_eq!(attempt.table_reads, [Consistency::All]);
+}
+
+#[test]
+fn a_table_is_read_without_waiting_for_a_replica_that_is_down() {
+    for (required, fallback) in [(2, Consistency::One), (3, Consistency::Quorum)] {
+        let down =
+            DbError::Unavailable { consistency: Consistency::All, required, alive: required - 1 };
+        let replication = ["class", "NetworkTopologyStrategy", "dc1", &required.to_string()];
+        let attempt = create_on_mock("60s", |node| {
+            node.change("system_schema.keyspaces", "replication", &collection(2, &replication));
+            node.refuse_first(1, "app.orders", down.clone(), "");
+        });
+
+        assert!(attempt.has_written, "{}", attempt.output);
+        assert_eq!(attempt.table_reads[..2], [Consistency::All, fallback]);
+    }
 }
 
 #[test]

@@ -14,6 +14,8 @@ pub struct ScanOptions {
     pub(super) concurrency: u8,
     pub(super) rate: u32,
     pub(super) consistency: Consistency,
+    /// Whether to retry a page while the cluster reports too few live replicas for it.
+    pub(super) awaits_replicas: bool,
     pub(super) timeout: Duration,
     pub(super) definition: Option<Definition>,
 }
@@ -24,6 +26,7 @@ impl Default for ScanOptions {
             concurrency: Self::DEFAULT_CONCURRENCY,
             rate: Self::DEFAULT_RATE,
             consistency: Consistency::All,
+            awaits_replicas: true,
             timeout: TIMEOUT,
             definition: None,
         }

@@ -1,5 +1,6 @@
 //! Builds the queries of a scan and reads their pages.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ impl Reader {
 
         let (rows, next) = loop {
             statement.set_page_size(page_size);
-            let page = fetch_page(session, statement.clone(), &(), state.clone(), options.timeout);
+            let page = fetch_page(session, statement.clone(), &(), state.clone(), *options);
             match page.await {
                 // The tombstone limit applies to each page, and counts unselected columns too.
                 Err(error) if is_read_failure(&error) && page_size > 1 => {
@@ -115,13 +116,27 @@ pub(super) async fn may_have_rows(
     let key = schema.partition_key().join(", ");
     let mut statement = Statement::new(format!("SELECT {key} FROM {} LIMIT 1", column.table()));
     statement.set_consistency(options.consistency);
-    match fetch_page::<Row>(session, statement, &(), PagingState::start(), options.timeout).await {
+    match fetch_page::<Row>(session, statement, &(), PagingState::start(), options).await {
         // ScyllaDB can return an empty page before the end of the table.
         Ok((rows, next)) => Ok(!rows.is_empty() || next.is_some()),
         // A scan divides the table, so each of its reads meets fewer tombstones.
         Err(error) if is_read_failure(&error) => Ok(true),
         Err(error) => Err(error),
     }
+}
+
+/// Returns the number of replicas of the table of `column`, if its keyspace states that in numbers.
+pub(super) async fn count_replicas(
+    session: &Session,
+    column: &Column,
+    timeout: Duration,
+) -> Result<Option<u32>, StoreError> {
+    let cql = "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = ?";
+    let rows: Vec<(HashMap<String, String>,)> =
+        system_rows(session, cql, &(&column.keyspace,), timeout).await?;
+
+    let factors = rows.iter().flat_map(|(options,)| options).filter(|(name, _)| *name != "class");
+    Ok(factors.map(|(_, factor)| factor.parse::<u32>().ok()).sum())
 }
 
 /// The columns of the table that is scanned.
@@ -214,11 +229,12 @@ async fn system_rows<T: OwnedRow>(
     let mut statement = Statement::new(cql);
     statement.set_consistency(Consistency::One);
 
+    let options = ScanOptions::default().timeout(timeout);
     let mut rows = Vec::new();
     let mut next = Some(PagingState::start());
     while let Some(state) = next {
         let (page, rest) =
-            fetch_page::<T>(session, statement.clone(), values, state, timeout).await?;
+            fetch_page::<T>(session, statement.clone(), values, state, options).await?;
         rows.extend(page);
         next = rest;
     }
@@ -231,7 +247,7 @@ async fn fetch_page<T: OwnedRow>(
     mut statement: Statement,
     values: Values<'_>,
     state: PagingState,
-    timeout: Duration,
+    ScanOptions { timeout, awaits_replicas, .. }: ScanOptions,
 ) -> Result<(Vec<T>, Option<PagingState>), StoreError> {
     apply_safe_defaults(&mut statement);
     let deadline = Instant::now() + timeout;
@@ -243,6 +259,9 @@ async fn fetch_page<T: OwnedRow>(
         let error = match session.query_single_page(statement.clone(), values, state.clone()).await
         {
             Ok(response) => break response,
+            Err(error) if !awaits_replicas && failure::is_unavailable(&error) => {
+                return Err(failure::failed(LABEL, &error, limit));
+            }
             Err(error) => failure::failed(LABEL, &error, limit),
         };
 

@@ -8,7 +8,7 @@ use scylla::client::session::Session;
 use scylla::statement::Consistency;
 use scylla::value::Row;
 
-use super::reader::may_have_rows;
+use super::reader::{count_replicas, may_have_rows};
 use super::summary::{fits, integer};
 use super::{Column, ScanOptions, for_each_page};
 use crate::runtime::boxed;
@@ -36,15 +36,19 @@ pub(crate) async fn find_id(
 ) -> Result<Search, StoreError> {
     let is_match = |id: i64| fits(id, &definition) && definition.is_beyond(id, value);
     let options = ScanOptions::default().timeout(timeout);
-    let mut found = first_match(session, column, options, &is_match).await;
+    let from_all = ScanOptions { awaits_replicas: false, ..options };
+    let mut found = first_match(session, column, from_all, &is_match).await;
 
     // A table has rows on every node, and one node that is down must not prevent all creations.
     if found.as_ref().is_err_and(StoreError::is_transient) {
+        // A quorum of two replicas is both, so either has every row that was written to a quorum.
+        let has_two_replicas = count_replicas(session, column, timeout).await? == Some(2);
+        let consistency = if has_two_replicas { Consistency::One } else { Consistency::Quorum };
         tracing::warn!(
-            target: "lamport_seq::watermarks", %column,
-            "cannot read all replicas of the table; trying a majority of them"
+            target: "lamport_seq::watermarks", %column, %consistency,
+            "cannot read all replicas of the table; trying fewer of them"
         );
-        let options = options.consistency(Consistency::Quorum);
+        let options = options.consistency(consistency);
         found = first_match(session, column, options, &is_match).await;
     }
 
