@@ -25,8 +25,7 @@ pub(super) struct Translator {
     prober: Prober,
     contact_points: Probes,
     attempted: Mutex<HashSet<Uuid>>,
-    /// The node that is reached through the contact point, and that address.
-    redirected: OnceLock<(Uuid, SocketAddr)>,
+    redirected: OnceLock<Redirect>,
     /// The stalls that have yet to be logged, or `None` once they are logged as they occur.
     unlogged: Mutex<Option<Vec<String>>>,
 }
@@ -46,8 +45,6 @@ impl Translator {
 
     /// If `cluster` has one node, which cannot be reached at its advertised address, sends further
     /// connections to `contact_point` instead. Returns whether it has done so.
-    ///
-    /// The node is recognized by its host ID, so one that joins later keeps its own address.
     pub(super) fn redirect_only_node(
         &self,
         cluster: &ClusterState,
@@ -65,7 +62,7 @@ impl Translator {
 
         tracing::debug!(%advertised, %contact_point, "using the contact point for the only node");
         *lock(&self.unlogged) = Some(Vec::new());
-        self.redirected.set((node.host_id, contact_point)).is_ok()
+        self.redirected.set(Redirect { host_id: node.host_id, advertised, contact_point }).is_ok()
     }
 
     /// Starts warning about nodes that stall, including those that have done so already.
@@ -91,10 +88,10 @@ impl AddressTranslator for Translator {
         &self,
         peer: &UntranslatedPeer,
     ) -> Result<SocketAddr, TranslationError> {
-        if let Some((id, contact_point)) = self.redirected.get()
-            && *id == peer.host_id()
+        if let Some(redirect) = self.redirected.get()
+            && redirect.applies_to(peer.host_id(), peer.untranslated_address())
         {
-            return Ok(*contact_point);
+            return Ok(redirect.contact_point);
         }
 
         let address = self.map.public(peer.untranslated_address());
@@ -112,6 +109,21 @@ impl AddressTranslator for Translator {
         let message = format!("{address}: {stall}");
         self.report_stall(message.clone());
         Err(TranslationError::IoError(Arc::new(io::Error::new(io::ErrorKind::TimedOut, message))))
+    }
+}
+
+/// The node that is reached through the contact point.
+struct Redirect {
+    host_id: Uuid,
+    advertised: SocketAddr,
+    contact_point: SocketAddr,
+}
+
+impl Redirect {
+    /// A restarted container may have another address, and a recreated one has another host ID. A
+    /// node that joins the cluster differs in both, and keeps its own address.
+    fn applies_to(&self, host_id: Uuid, advertised: SocketAddr) -> bool {
+        host_id == self.host_id || advertised == self.advertised
     }
 }
 
@@ -138,6 +150,15 @@ impl AddressMap {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_only_node_is_recognized_by_its_host_id_or_its_address() {
+        let at = |host| SocketAddr::from(([10, 0, 0, host], 9042));
+        let redirect = Redirect { host_id: Uuid::nil(), advertised: at(1), contact_point: at(9) };
+        assert!(redirect.applies_to(Uuid::nil(), at(2)));
+        assert!(redirect.applies_to(Uuid::max(), at(1)));
+        assert!(!redirect.applies_to(Uuid::max(), at(2)));
+    }
 
     #[test]
     fn unique_ip_is_mapped_regardless_of_port() {
