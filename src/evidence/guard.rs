@@ -18,6 +18,7 @@ use uuid::Uuid;
 
 use super::checkpoint::SyncProgress;
 use super::declaration::refused;
+use super::reachability::UNREACHABLE_HINT;
 use super::restarts::Restarts;
 use super::{Declaration, Durability, Locations};
 use crate::error::Suggestion;
@@ -156,9 +157,7 @@ impl State {
             "the cluster reports those nodes as down; start them, or allow a timeout of a minute \
              so that the sequences can skip ahead and continue without them"
         } else {
-            "check that those nodes are running and that this host can connect to them; if it \
-             reaches them at other addresses, as through a tunnel, add \
-             `map=PRIVATE:PORT=PUBLIC:PORT,...` to the store URL"
+            UNREACHABLE_HINT
         };
         let addresses = poll.silent_addresses.join(", ");
         waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)

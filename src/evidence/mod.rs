@@ -39,6 +39,7 @@ mod journal;
 mod location;
 mod locations;
 mod options;
+mod reachability;
 mod reconcile;
 mod registration;
 mod removal;

@@ -11,10 +11,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join;
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
 use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT};
+use super::reachability::Reachability;
 use super::{Journal, Kind, name_of};
 use crate::runtime::TIMEOUT;
 use crate::store::{NodeStatus, Nodes, StoreError};
@@ -31,6 +33,7 @@ impl Guard {
     pub(crate) async fn watch(&self) {
         let store = &self.locations.store;
         let mut previous = Nodes::default();
+        let mut reachability = Reachability::default();
         let mut alert_until = Instant::now();
 
         loop {
@@ -43,6 +46,11 @@ impl Guard {
                 // This poll cannot show restarts, as behind a proxy.
                 self.refuse(refusal);
             } else {
+                // A short command can end right after the first view, so warn before that.
+                if previous.all.is_empty() {
+                    reachability.check(&**store, &nodes).await;
+                }
+
                 match self.read_recorded(&nodes, &previous).await {
                     Ok(recorded) => {
                         // If one node has left or returned, the next may follow, so poll often.
@@ -57,8 +65,9 @@ impl Guard {
                 }
             }
 
+            join(sleep(POLL_INTERVAL), reachability.check(&**store, &previous)).await;
+
             // While all is quiet, wait longer, unless a caller needs a recent view.
-            sleep(POLL_INTERVAL).await;
             if Instant::now() >= alert_until && !self.is_recovering() {
                 let _ = timeout_at(began + IDLE_INTERVAL, self.demand.notified()).await;
             }

@@ -8,7 +8,7 @@ use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{NodeStatus, Nodes, Silence, Store, WatermarkStore};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{Catalog, Definition, Error, Follower, Sequence, StoreHandle};
-use test_support::{Intercepted, Interceptor, assert_contains};
+use test_support::{Intercepted, Interceptor, SharedBuffer, assert_contains};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
@@ -184,7 +184,7 @@ async fn an_idle_client_polls_quickly_only_after_a_node_has_changed() {
     assert!(cluster.polls_in_a_minute().await > 100);
 
     sleep(10 * SECOND).await;
-    assert_eq!(cluster.polls_in_a_minute().await, 12, "the node is still down");
+    assert_eq!(cluster.polls_in_a_minute().await, 12 + 2, "two ask whether the node is still down");
 }
 
 #[tokio::test(start_paused = true)]
@@ -359,4 +359,48 @@ async fn s24_adding_removing_and_replacing_nodes_causes_no_skip() {
         sleep(MINUTE).await;
         assert_eq!(cluster.alloc().await, if client.is_some() { 2 } else { 1 });
     }
+}
+
+const WARNING: &str = "cannot reach a node that is up";
+
+#[tokio::test(start_paused = true)]
+async fn a_command_warns_of_a_silent_node_only_if_a_restart_would_block_it() {
+    for (sync_period, silence, warnings) in [
+        (PERIODIC, Silence::Unreachable, 1),
+        (PERIODIC, Silence::Down, 0),
+        (PERIODIC, Silence::Unexplained, 0),
+        (Duration::ZERO, Silence::Unreachable, 0),
+    ] {
+        let cluster = Cluster::start(sync_period).await;
+        cluster.silence(1, silence).await;
+        let log = SharedBuffer::default();
+        let _guard = log.listen();
+
+        assert_eq!(cluster.alloc().await, 1);
+        assert_eq!(log.text().matches(WARNING).count(), warnings, "{sync_period:?} {silence:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_client_warns_once_of_a_node_that_stays_out_of_reach() {
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    let cluster = Cluster::start(PERIODIC).await;
+    let client = cluster.idle_client().await;
+
+    // A node that starts is up for a while before it accepts clients.
+    for (silence, seconds) in [(Silence::Down, 40), (Silence::Unreachable, 20)] {
+        cluster.silence(1, silence).await;
+        sleep(seconds * SECOND).await;
+    }
+    cluster.state().started[0] = Some(cluster.now());
+    sleep(MINUTE).await;
+    assert!(!log.text().contains(WARNING));
+
+    cluster.silence(1, Silence::Unreachable).await;
+    sleep(MINUTE).await;
+    assert_contains!(log.text(), WARNING, "db0:9042", "map=");
+    sleep(5 * MINUTE).await;
+    assert_eq!(log.text().matches(WARNING).count(), 1);
+    assert_eq!(reserve(&client).await, 2);
 }
