@@ -72,6 +72,9 @@ enum Command {
     /// Run the job that a `soak ids --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
+    /// Run the client of `soak ids` that uses the library
+    #[command(hide = true)]
+    SoakLibrary(soak::library::Options),
     /// Build the optimized code of the test suites at the lowest priority
     #[command(hide = true)]
     Prebuild,
@@ -142,6 +145,7 @@ fn main() -> ExitCode {
         Command::Mutations(options) => check(Check::Mutations(options)),
         Command::Containers => check(Check::Containers),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
+        Command::SoakLibrary(options) => return soak::library::exit_code(&options),
         Command::Prebuild => interrupt::install().and_then(|()| cargo::prebuild()),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };

@@ -2,6 +2,7 @@
 //! partitioned.
 
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -12,10 +13,10 @@ use anyhow::{Context as _, bail, ensure};
 use crate::cluster::{self, BackendKind, BackendOptions, ClusterSpec};
 use crate::load::{self, Responses};
 use crate::partition::Partition;
-use crate::server::{Server, lseq};
+use crate::server::Server;
 use crate::{cargo, exec, interrupt, out, paths};
 
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(150);
 /// One user ID per datacenter, by which the packet filter identifies its clients.
 const USERS: [u32; 2] = [60_001, 60_002];
 /// The servers buffer IDs for twice the longest allowed partition.
@@ -33,12 +34,15 @@ const RANGE: &str = "1099511627776";
 #[command(after_help = "\
 Requires Linux, root, nftables and the Maven backend. Each datacenter has one Cassandra node, so
 neither has a quorum during the partition, and one `lseq serve --ahead 20m` that serves 100
-IDs/s.")]
+IDs/s. The nodes have default settings, and the stores have `--protection skip-ahead`.")]
 pub(crate) struct Options {
     /// Duration of the partition in seconds
     #[arg(long, alias = "cut", default_value_t = 300)]
     #[arg(value_parser = clap::value_parser!(u64).range(20..=600))]
     partition: u64,
+    /// Use this `lseq` binary instead of building one; every user must be able to run it
+    #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
+    binary: Option<PathBuf>,
     #[command(flatten)]
     cluster: BackendOptions,
 }
@@ -49,6 +53,7 @@ struct Region {
     /// The address of the datacenter's node.
     host: String,
     user: u32,
+    binary: PathBuf,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
@@ -58,10 +63,10 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         bail!("partitions require `--backend maven`");
     }
     Partition::prepare(network)?;
-    cargo::build_lseq(cargo::OPTIMIZED)?;
+    let binary = options.binary.clone().map_or_else(|| cargo::build_lseq(cargo::OPTIMIZED), Ok)?;
 
     cluster::down()?;
-    let spec = ClusterSpec { datacenters: 2, ..ClusterSpec::plain(kind, network, 2) };
+    let spec = ClusterSpec { datacenters: 2, stock: true, ..ClusterSpec::plain(kind, network, 2) };
     let keep_running = false;
     let mut cluster = cluster::Guard::new(&options.cluster, keep_running)?;
     cluster.up(&spec)?;
@@ -70,19 +75,20 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         name: spec.datacenter(node),
         host: spec.address(node).to_string(),
         user: USERS[usize::from(node) - 1],
+        binary: binary.clone(),
     });
 
     // The second region takes a range of the shared sequence for a keyspace of its own.
     let [_, second] = &regions;
-    second.run("shop", &["init", "--replication", "dc1=1,dc2=1"])?;
+    second.run("shop", &["init", "--replication", "dc1=1,dc2=1", "--protection=skip-ahead"])?;
     second.run("shop", &["create", "orders"])?;
-    let range = second.run("shop", &["alloc", "orders", "--range", "--count", RANGE])?;
+    let range = second.run("shop", &["--quiet", "alloc", "orders", "--range", "--count", RANGE])?;
     let (first, last) = range.trim().split_once(' ').context("`lseq alloc` printed no range")?;
 
     let output = second.run("shop", &["doctor", "--fail-on", "danger"])?;
     ensure!(output.contains("two-datacenters: "), "missing `two-datacenters` finding: {output}");
 
-    second.run("shop_dc2", &["init", "--replication", "dc2=1"])?;
+    second.run("shop_dc2", &["init", "--replication", "dc2=1", "--protection=skip-ahead"])?;
     second.run("shop_dc2", &["create", "orders", "--min", first, "--max", last])?;
 
     let servers = [regions[0].serve()?, regions[1].serve()?];
@@ -111,7 +117,7 @@ fn run_partition(
     let until = Instant::now() + length;
     let partition = Partition::datacenters(spec, USERS)?;
 
-    let allocate = ["--timeout", "5s", "alloc", "orders", "--count", "3"];
+    let allocate = ["--quiet", "--timeout", "5s", "alloc", "orders", "--count", "3"];
     let refused = exec::capture(&mut region.command("shop", &allocate), COMMAND_TIMEOUT);
     let refused = refused.err().context("a datacenter reserved IDs without a quorum")?;
     ensure!(
@@ -175,7 +181,8 @@ fn wait(time: Duration) -> anyhow::Result<()> {
 impl Region {
     /// Returns an `lseq` command that runs as a client in this datacenter.
     fn command(&self, keyspace: &str, arguments: &[&str]) -> Command {
-        let mut command = lseq(&format!("cassandra://{}/{keyspace}", self.host));
+        let mut command = Command::new(&self.binary);
+        command.env_clear().arg(format!("--store=cassandra://{}/{keyspace}", self.host));
         command.args(arguments).uid(self.user);
         command
     }

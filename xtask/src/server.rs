@@ -8,7 +8,6 @@ use std::process::{ChildStdout, Command, Stdio};
 use anyhow::Context as _;
 use serde_json::Value;
 
-use crate::cargo::{OPTIMIZED, program};
 use crate::exec::Group;
 
 /// A running `lseq serve`, which is stopped on drop.
@@ -17,13 +16,6 @@ pub(crate) struct Server {
     pub(crate) ports: [u16; 3],
     pub(crate) group: Group,
     _stdout: BufReader<ChildStdout>,
-}
-
-/// Returns a command for the optimized build of `lseq`, isolated from the user's environment.
-pub(crate) fn lseq(store: &str) -> Command {
-    let mut command = Command::new(program(OPTIMIZED, "lseq"));
-    command.env_clear().args(["--store", store]);
-    command
 }
 
 impl Server {
@@ -48,7 +40,7 @@ impl Server {
 }
 
 /// Reads the next listener announcement and returns its port.
-fn next_port(stdout: &mut BufReader<ChildStdout>) -> anyhow::Result<u16> {
+pub(crate) fn next_port(stdout: &mut BufReader<ChildStdout>) -> anyhow::Result<u16> {
     let mut line = String::new();
     stdout.read_line(&mut line)?;
     let output: Value = serde_json::from_str(&line)?;

@@ -1,16 +1,19 @@
 //! `cargo xtask soak ids`: allocates IDs on a real cluster while a nemesis injects faults, then
 //! checks the recorded histories.
 
+mod client_kind;
 mod clients;
 mod fault;
 mod ids;
 pub(crate) mod keys;
 mod leases;
+pub(crate) mod library;
 mod lseq;
 mod nemesis;
 mod outcome;
 mod plan;
 mod progress;
+mod serve;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -18,6 +21,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, bail};
 use lamport_seq::history::Recorder;
 
+use self::client_kind::ClientKind;
 use self::clients::{Clients, ExitCounts, Work};
 pub(crate) use self::fault::FaultKind;
 use self::fault::missing_faults;
@@ -37,14 +41,15 @@ const MIN_DURATION: Duration = Duration::from_secs(30);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Starts a three-node cluster with the recommended settings, and keeps `lseq alloc --history`
-processes running against it. Faults affect at most one node at a time. Each is verified, recorded
-and healed before the next, and the seed determines the schedule. `lseq check` then checks all
-histories together.
+Starts three nodes with Cassandra's default settings, and a store with `--protection skip-ahead`.
+Client 1 is `lseq serve`, client 2 is the library of this checkout, and the others run `lseq alloc`.
+Faults affect at most one node at a time. Each is verified, recorded and healed before the next, and
+the seed determines the schedule. `lseq check` then checks all histories together.
 
-The run fails on a violation, a stop, an unexpected client exit, or a sequence that makes no
-progress for 10 s after a fault heals. It also fails if it tested too little: less than one fault
-of each kind per 200 s, or no write with an unknown outcome.
+The run fails on a duplicate or another violation, a stop, an unexpected client exit, or a sequence
+that makes no progress for 10 s after a fault heals (30 s in a run with skips). Every kind of client
+must reserve IDs after the last fault. The run also fails if it tested too little: less than one
+fault of each kind per 200 s, or no write with an unknown outcome.
 
 With --leases, clients repeatedly acquire a lease and increment a row that checks the fencing
 token. The run fails on a lost update, an accepted stale token, overlapping holders, or a row that
@@ -82,6 +87,9 @@ pub(crate) struct Options {
     /// Cassandra version
     #[arg(long, value_enum, default_value_t)]
     version: Version,
+    /// Use a batch commit log and Paxos v2 instead of Cassandra's default settings
+    #[arg(long)]
+    durable: bool,
     /// Run half of the ID clients with this binary, such as an earlier release
     #[arg(long, value_name = "FILE")]
     other_binary: Option<PathBuf>,
@@ -130,12 +138,17 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         other_binary: options.other_binary.clone(),
         dir: history_dir(options.keep.as_deref())?,
     };
-    let has_unused_sequence = (1..soak.sequences).contains(&soak.reserving());
-    if has_unused_sequence {
-        bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
+    // Every sequence needs a client that runs `lseq alloc`.
+    let needed = soak.sequences + ClientKind::LONG_RUNNING;
+    if (1..needed).contains(&soak.reserving()) {
+        bail!(
+            "{} sequences need {needed} clients without a lease; raise --clients",
+            soak.sequences
+        );
     }
 
-    let (spec, _cluster) = start_cluster(&options.cluster, soak.version, &soak.nemesis)?;
+    let stock = !options.durable;
+    let (spec, _cluster) = start_cluster(&options.cluster, soak.version, stock, &soak.nemesis)?;
     let outcome = soak.execute(&spec)?;
     if let Some(path) = &options.json {
         let text = format!("{:#}\n", outcome.json());
@@ -148,6 +161,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 fn start_cluster(
     options: &BackendOptions,
     version: Version,
+    stock: bool,
     faults: &[FaultKind],
 ) -> anyhow::Result<(ClusterSpec, cluster::Guard)> {
     let (backend, network) = options.resolve()?;
@@ -159,7 +173,7 @@ fn start_cluster(
     if can(FaultKind::Partition) {
         Partition::prepare(network)?;
     }
-    let spec = ClusterSpec { clocks: can(FaultKind::Clock), ..plain };
+    let spec = ClusterSpec { stock, clocks: can(FaultKind::Clock), ..plain };
     // Do not reuse a cluster with an unknown history.
     cluster::down()?;
     let keep_running = false;
@@ -244,7 +258,7 @@ impl Soak {
     }
 
     /// Returns the command that repeats this run.
-    pub(crate) fn command_line(&self) -> String {
+    fn command_line(&self, spec: &ClusterSpec) -> String {
         let kinds: Vec<&str> = self.nemesis.iter().map(|kind| kind.as_str()).collect();
         let other =
             self.other_binary.as_ref().map(|it| format!(" --other-binary {}", it.display()));
@@ -257,9 +271,10 @@ impl Soak {
             0 => String::new(),
             some => format!(" --leases {some}"),
         };
+        let durable = if spec.stock { "" } else { " --durable" };
         format!(
             "cargo xtask soak ids --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
-             --seed {} --version {}{build}{}",
+             --seed {} --version {}{durable}{build}{}",
             self.duration.as_secs(),
             self.clients,
             self.sequences,
@@ -271,7 +286,7 @@ impl Soak {
     }
 
     fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
-        out::result(format_args!("\n==> soak\n    {}", self.command_line()));
+        out::result(format_args!("\n==> soak\n    {}", self.command_line(spec)));
         let profile = if self.release { "release" } else { cargo::OPTIMIZED };
         let program = self.binary.clone().map_or_else(|| cargo::build_lseq(profile), Ok)?;
         let lseq = Lseq::new(program, spec, self.dir.join("state"));
@@ -283,13 +298,15 @@ impl Soak {
             leases::prepare(self, spec)?;
         }
         // A reused cluster may already contain the sequences.
-        let before = lseq.reserved(sequences)?;
+        let before = ids::reserved(spec)?;
         let settings = cluster::verified_settings(spec)?;
         let written = if reserves { lseq::VALUES } else { leases::RENEWALS };
         let run_log = self.run_with_faults(spec, lseq.clone(), written)?;
-        let ids = reserves.then(|| IdResults::read(self, &lseq, before, &run_log)).transpose()?;
+
+        let reserved = ids::reserved(spec)?.saturating_sub(before);
+        let ids = reserves.then(|| IdResults::read(self, &lseq, reserved, &run_log)).transpose()?;
         let leases = holds.then(|| LeaseResults::read(self, spec, &run_log)).transpose()?;
-        let command = self.command_line();
+        let command = self.command_line(spec);
         let nemesis = self.nemesis.clone();
         let seed = self.seed;
         let clients = self.clients;

@@ -20,17 +20,17 @@ const TO: Version = Version::V5_0;
 const BLOCK: i64 = 10;
 /// The number of blocks that must be reserved in each state of the cluster.
 const BLOCKS_PER_PHASE: i64 = 100;
+/// The size of a skip, which is far more than the clients take in one run.
+const MARGIN: i64 = 1_000_000;
 const TIMEOUT: Duration = Duration::from_secs(150);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
 Two `lseq serve` processes issue IDs from one sequence in blocks of 10, while each of three nodes is
-drained, stopped and restarted on the new version. The run fails on a duplicate ID or a failed
-request, or if reservations stall. Clients do not retry. Server logs are in target/upgrade.")]
+drained, stopped and restarted on the new version. The nodes have default settings, and the store
+has `--protection skip-ahead`. The run fails on a duplicate ID, a skip or a failed request, or if
+reservations stall. Clients do not retry. Server logs are in target/upgrade.")]
 pub(crate) struct Options {
-    /// Use Cassandra's default durability settings instead of the recommended ones
-    #[arg(long)]
-    stock: bool,
     /// Use this `lseq` binary instead of the test build
     #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
     binary: Option<PathBuf>,
@@ -55,14 +55,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     let keep_running = false;
     let mut cluster = Guard::new(&options.cluster, keep_running)?;
-    let spec = ClusterSpec { stock: options.stock, ..cluster.plain }.with_version(FROM);
+    let spec = ClusterSpec { stock: true, ..cluster.plain }.with_version(FROM);
     cluster::prepare(&ClusterSpec { version: TO, ..spec })?;
     cluster::down()?;
     cluster.up(&spec)?;
 
     let upgrade = Upgrade { spec, binary, dir: paths::workspace().join("target/upgrade") };
     paths::make_empty(&upgrade.dir)?;
-    upgrade.capture(&["init", "--rf", "3"])?;
+    upgrade.capture(&["init", "--rf=3", "--protection=skip-ahead"])?;
     upgrade.capture(&["create", "orders"])?;
 
     let servers = [upgrade.serve(1)?, upgrade.serve(2)?];
@@ -131,12 +131,14 @@ fn check(mut all: Vec<i64>, servers: &[Responses]) -> anyhow::Result<()> {
         out::result(format_args!("| {number} | {responses} |"));
         all.extend(&responses.ids);
     }
+    let has_skipped = all.iter().any(|id| *id > MARGIN);
     load::ensure_distinct(all)?;
+    ensure!(!has_skipped, "the sequence has skipped");
     for Responses { ids, errors, .. } in servers {
         ensure!(errors.is_empty(), "a request failed: {}", errors[0].trim());
         ensure!(!ids.is_empty(), "a server issued no IDs");
     }
-    out::result(format_args!("upgraded from {FROM} to {TO}: no duplicate and no failed request"));
+    out::result(format_args!("upgraded from {FROM} to {TO}: no duplicate, skip or failed request"));
     Ok(())
 }
 
@@ -145,12 +147,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn duplicates_errors_and_idle_servers_fail_the_run() {
+    fn duplicates_skips_errors_and_idle_servers_fail_the_run() {
         let issued = |ids: &[i64]| Responses { ids: ids.to_vec(), ..Responses::default() };
         let problem = |second| check(vec![1], &[issued(&[2]), second]).unwrap_err().to_string();
         check(vec![1], &[issued(&[2]), issued(&[3])]).unwrap();
         assert_eq!(problem(issued(&[1])), "duplicate ID 1");
         assert_eq!(problem(issued(&[2])), "duplicate ID 2");
+        assert_eq!(problem(issued(&[1_000_003])), "the sequence has skipped");
         assert_eq!(problem(issued(&[])), "a server issued no IDs");
         let failed = Responses { errors: vec!["-ERR".to_owned()], ..issued(&[3]) };
         assert_eq!(problem(failed), "a request failed: -ERR");

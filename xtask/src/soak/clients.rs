@@ -1,4 +1,4 @@
-//! Supervises `lseq alloc` and `lseq lease run` processes, restarting each when it exits.
+//! Supervises the clients' processes, restarting each when it exits.
 
 use std::fs::File;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -13,9 +13,10 @@ use anyhow::Context as _;
 use fastrand::Rng;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::leases;
+use super::client_kind::ClientKind;
 use super::lseq::Lseq;
 use super::nemesis::Processes;
+use super::{leases, library, serve};
 use crate::exec::wait_until;
 use crate::process;
 
@@ -214,20 +215,31 @@ impl Slot {
         // Give each client a random stream that is independent of the others and the nemesis.
         let mut random = Rng::with_seed(work.seed ^ u64::from(self.number) << 32);
         let stderr_path = work.dir.join(format!("client-{}.err", self.number));
+        let history = history(&work.dir, self.number);
+        let kind = (self.number <= work.reserving).then(|| ClientKind::of(self.number));
+        let needs_signal = matches!(kind, Some(ClientKind::Server | ClientKind::Library));
 
         while !stopping.load(Ordering::Relaxed) {
-            let mut command = if self.number <= work.reserving {
-                self.command(work, &mut random)
-            } else {
-                leases::command(work, self.number)
+            let mut command = match kind {
+                Some(ClientKind::Server) => serve::command(&work.lseq.on_host("server"), &history),
+                Some(ClientKind::Library) => {
+                    library::command(&work.lseq.on_host("library"), work.sequences, &history)
+                }
+                Some(ClientKind::Command) => self.alloc_command(work, &mut random),
+                None => leases::command(work, self.number),
             };
             // A separate process group keeps Ctrl-C from reaching the client directly.
             command.stdin(Stdio::null()).process_group(0);
 
-            let started = File::create(&stderr_path)
-                .and_then(|file| command.stdout(Stdio::null()).stderr(file).spawn());
+            let started = File::create(&stderr_path).and_then(|file| command.stderr(file).spawn());
             match started {
-                Ok(child) => {
+                Ok(mut child) => {
+                    // Only a server's output is piped. The thread ends when that server exits.
+                    if let Some(stdout) = child.stdout.take() {
+                        let sequences = work.sequences;
+                        std::thread::spawn(move || serve::request_ids(stdout, sequences));
+                    }
+
                     let mut running = self.lock();
                     running.child = Some(child);
                     running.killed = false;
@@ -240,7 +252,7 @@ impl Slot {
                 }
             }
 
-            let status = self.wait();
+            let status = self.wait(|| needs_signal && stopping.load(Ordering::Relaxed));
             let failed = status.is_none_or(|status| !status.success());
             self.count(status, &stderr_path);
             if failed {
@@ -250,7 +262,7 @@ impl Slot {
     }
 
     /// Builds an `lseq alloc` command. Small blocks maximize the number of reservations.
-    fn command(&self, work: &Work, random: &mut Rng) -> Command {
+    fn alloc_command(&self, work: &Work, random: &mut Rng) -> Command {
         // A fixed assignment ensures that every sequence always has a client.
         let sequence = format!("s{}", (self.number - 1) % work.sequences + 1);
         let block = random.u32(1..=20);
@@ -267,15 +279,21 @@ impl Slot {
         } else {
             command.arg("--block").arg(block.to_string());
         }
-        command.arg("--history").arg(history(&work.dir, self.number));
+        command.arg("--history").arg(history(&work.dir, self.number)).stdout(Stdio::null());
         command
     }
 
-    fn wait(&self) -> Option<ExitStatus> {
+    /// Waits for the process to exit. Sends it SIGTERM as soon as `must_exit` returns true.
+    fn wait(&self, must_exit: impl Fn() -> bool) -> Option<ExitStatus> {
+        // A second signal would abort a server's graceful shutdown.
+        let mut is_signaled = false;
         loop {
             {
                 let mut running = self.lock();
                 match running.child.as_mut()?.try_wait() {
+                    Ok(None) if !is_signaled && must_exit() => {
+                        is_signaled = running.signal(Signal::TERM).is_ok();
+                    }
                     Ok(None) => {}
                     Ok(Some(status)) => {
                         running.child = None;

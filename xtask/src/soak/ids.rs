@@ -1,17 +1,34 @@
 //! Results and pass criteria for the clients that allocate IDs.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::client_kind::ClientKind;
 use super::clients::history;
-use super::lseq::Lseq;
-use super::progress::{Progress, Stall};
+use super::lseq::{Lseq, VALUES};
+use super::progress::{Activity, Progress, Stall};
 use super::{RunLog, Soak};
+use crate::cluster::{ClusterSpec, Connection, Consistency};
 
 /// Every sequence must make progress within this time after a fault heals.
 pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
+/// How much longer that may take after a skip, which must reach the disks.
+const SKIP_PAUSE: Duration = Duration::from_secs(20);
+/// The number of IDs that a sequence skips after a possible crash.
+const MARGIN: u64 = 1_000_000;
+
+/// Returns the number of IDs that all sequences have reserved or skipped. Unlike `lseq status`,
+/// this also succeeds if a sequence has stopped.
+pub(super) fn reserved(spec: &ClusterSpec) -> anyhow::Result<u64> {
+    // An aborted run can leave one node down.
+    let node = Connection::open(spec, 1).or_else(|_| Connection::open(spec, 2))?;
+    let (table, column) = VALUES;
+    let sum: i64 =
+        node.value(&format!("SELECT sum({column}) FROM {table}"), Consistency::Quorum)?;
+    Ok(sum.try_into()?)
+}
 
 /// The results of the ID workload.
 pub(super) struct IdResults {
@@ -19,32 +36,41 @@ pub(super) struct IdResults {
     /// The output of `lseq check --json`.
     pub(super) check: Value,
     pub(super) progress: Progress,
-    /// The number of IDs reserved across all sequences.
+    pub(super) activity: BTreeMap<ClientKind, Activity>,
+    /// The time at which the last fault healed.
+    pub(super) last_heal: u64,
+    /// The number of IDs that all sequences have reserved or skipped during the run.
     pub(super) reserved: u64,
     pub(super) after_heal: Option<Stall>,
 }
 
 impl IdResults {
-    /// Reads and checks the histories. `before` is the number of IDs reserved before the run.
+    /// Reads and checks the histories.
     pub(super) fn read(
         soak: &Soak,
         lseq: &Lseq,
-        before: u64,
+        reserved: u64,
         run_log: &RunLog,
     ) -> anyhow::Result<Self> {
         let mut progress = Progress::default();
-        let mut files: Vec<PathBuf> =
-            (1..=soak.reserving()).map(|number| history(&soak.dir, number)).collect();
-        files.retain(|file| file.exists());
-        for file in &files {
-            progress.read(file)?;
+        let mut activity = BTreeMap::from(ClientKind::ALL.map(|kind| (kind, Activity::default())));
+        let mut files = Vec::new();
+        for number in 1..=soak.reserving() {
+            let file = history(&soak.dir, number);
+            if file.exists() {
+                progress.read(&file, activity.entry(ClientKind::of(number)).or_default())?;
+                files.push(file);
+            }
         }
         progress.sort();
+
         files.push(run_log.faults.clone());
         Ok(Self {
             sequences: soak.sequences,
             check: lseq.check(&files, &soak.dir.join("check.json"))?,
-            reserved: lseq.reserved(soak.sequences)?.saturating_sub(before),
+            activity,
+            last_heal: run_log.injected.healed.last().map_or(0, |(time, _)| *time),
+            reserved,
             after_heal: progress.longest_after(&run_log.injected.healed, run_log.end),
             progress,
         })
@@ -59,9 +85,19 @@ impl IdResults {
         found.map_or(0, |found| found.values().filter_map(Value::as_u64).sum())
     }
 
+    fn unissued(&self) -> u64 {
+        self.reserved.saturating_sub(self.summary("ids"))
+    }
+
+    /// Returns the number of skips, summed over all sequences. Histories do not record them, but
+    /// the clients' blocks are so small that only a skip leaves a million IDs unissued.
+    fn skips(&self) -> u64 {
+        self.unissued() / MARGIN
+    }
+
     /// Returns the number of IDs that were reserved but never issued.
     pub(super) fn burned(&self) -> u64 {
-        self.reserved.saturating_sub(self.summary("ids"))
+        self.unissued() % MARGIN
     }
 
     fn attempts(&self) -> u64 {
@@ -82,7 +118,7 @@ impl IdResults {
         }
         if self.summary("stops") > 0 {
             let stops = self.summary("stops");
-            problems.push(format!("{stops} stops, although no injected fault loses data"));
+            problems.push(format!("{stops} stops, although a quorum of the nodes kept running"));
         }
         if self.summary("unknown") == 0 {
             problems.push("no outcome was unknown: no fault interrupted a write".to_owned());
@@ -91,11 +127,24 @@ impl IdResults {
         if active < usize::from(self.sequences) {
             problems.push(format!("only {active} of {} sequences issued IDs", self.sequences));
         }
-        problems.extend(self.after_heal.as_ref().and_then(|stall| stall.problem(PROGRESS_TIMEOUT)));
+
+        for (kind, activity) in &self.activity {
+            if activity.ids == 0 || activity.last_reservation < self.last_heal {
+                problems.push(format!("{}: no progress after the last fault", kind.as_str()));
+            }
+        }
+        let timeout =
+            if self.skips() > 0 { PROGRESS_TIMEOUT + SKIP_PAUSE } else { PROGRESS_TIMEOUT };
+        problems.extend(self.after_heal.as_ref().and_then(|stall| stall.problem(timeout)));
         problems
     }
 
+    fn ids_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.activity.iter().map(|(kind, activity)| (kind.as_str(), activity.ids))
+    }
+
     pub(super) fn lines(&self) -> Vec<(&'static str, String)> {
+        let by_kind = self.ids_by_kind().map(|(kind, ids)| format!("{kind} {ids}"));
         vec![
             ("sequences", self.sequences.to_string()),
             ("events", self.summary("events").to_string()),
@@ -104,7 +153,9 @@ impl IdResults {
             ("conflicts", self.progress.conflicts.to_string()),
             ("unknown outcomes", self.summary("unknown").to_string()),
             ("IDs issued", self.summary("ids").to_string()),
+            ("IDs by client", by_kind.collect::<Vec<_>>().join(", ")),
             ("IDs burned", self.burned().to_string()),
+            ("skips", self.skips().to_string()),
             ("stops", self.summary("stops").to_string()),
             ("longest recovery", Stall::text(self.after_heal.as_ref())),
             ("longest stall", Stall::text(self.progress.longest().as_ref())),
@@ -124,7 +175,10 @@ impl IdResults {
             "conflicts": self.progress.conflicts,
             "unknown": self.summary("unknown"),
             "ids": self.summary("ids"),
+            "ids_by_client": self.ids_by_kind().collect::<BTreeMap<_, _>>(),
             "burned": self.burned(),
+            "skips": self.skips(),
+            "stops": self.summary("stops"),
             "longest_after_heal": stall(&self.after_heal),
             "longest": stall(&self.progress.longest()),
             "violations": self.violations(),

@@ -18,6 +18,11 @@ const KEYSPACE: &str = "soak";
 /// The table and column that ID clients write.
 pub(super) const VALUES: (&str, &str) = ("soak.counters", "value");
 
+/// Returns the names `s1`, `s2` and so on.
+pub(super) fn sequence_names(count: u16) -> impl Iterator<Item = String> + Clone {
+    (1..=count).map(|number| format!("s{number}"))
+}
+
 /// The `lseq` binary and its store URL.
 #[derive(Clone)]
 pub(super) struct Lseq {
@@ -33,24 +38,34 @@ impl Lseq {
         Self { program, state, store }
     }
 
-    /// Returns a command for the soak's store, ignoring the user's configuration variables.
+    /// Returns the same binary on another host, which has its own watermarks.
+    pub(super) fn on_host(&self, host: &str) -> Self {
+        Self { state: self.state.join(host), ..self.clone() }
+    }
+
+    /// Returns a command for the soak's store.
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command
-            .env_remove("LSEQ_STORE")
-            .env_remove("LSEQ_CONFIG")
-            .env("XDG_STATE_HOME", &self.state);
-        command.args(["--store", &self.store]).args(arguments);
+        self.configure(&mut command);
+        command.args(arguments);
         command
     }
 
-    /// Creates the keyspace with three replicas and the sequences `s1`, `s2`, ...
+    /// Gives a client the soak's store and this host, instead of the user's configuration.
+    pub(super) fn configure(&self, command: &mut Command) {
+        command.env_remove("LSEQ_STORE").env_remove("LSEQ_CONFIG");
+        command.env("XDG_STATE_HOME", &self.state).args(["--store", &self.store]);
+    }
+
+    /// Creates the store with three replicas and `skip-ahead`, and its sequences.
     pub(super) fn prepare(&self, sequences: u16) -> anyhow::Result<()> {
-        exec::capture(&mut self.command(&["init", "--rf", "3"]), COMMAND_TIMEOUT)?;
-        for number in 1..=sequences {
-            let name = format!("s{number}");
-            let arguments = ["--timeout", "60s", "create", &name, "--if-not-exists"];
-            exec::capture(&mut self.command(&arguments), COMMAND_TIMEOUT)?;
+        let mut init = self.command(&["init", "--rf=3", "--protection=skip-ahead"]);
+        exec::capture(&mut init, COMMAND_TIMEOUT)?;
+
+        if sequences > 0 {
+            // A single command waits for the disks only once.
+            let mut create = self.command(&["--timeout", "60s", "create", "--if-not-exists"]);
+            exec::capture(create.args(sequence_names(sequences)), COMMAND_TIMEOUT)?;
         }
         Ok(())
     }
@@ -58,20 +73,6 @@ impl Lseq {
     pub(super) fn create_per_key(&self, name: &str) -> anyhow::Result<()> {
         let mut command = self.command(&["--timeout", "60s", "create", name, "--per-key"]);
         exec::capture(&mut command, COMMAND_TIMEOUT).map(drop)
-    }
-
-    /// Returns the number of IDs reserved across all sequences.
-    pub(super) fn reserved(&self, sequences: u16) -> anyhow::Result<u64> {
-        let mut sum = 0_u64;
-        for number in 1..=sequences {
-            let name = format!("s{number}");
-            let mut command = self.command(&["--json", "--timeout", "60s", "status", &name]);
-            let text = exec::capture(&mut command, COMMAND_TIMEOUT)?;
-            let status: Value = serde_json::from_str(text.trim())
-                .with_context(|| format!("invalid `lseq status` output: {text}"))?;
-            sum += status["value"].as_u64().context("`lseq status` printed no value")?;
-        }
-        Ok(sum)
     }
 
     /// Runs `lseq check --json` on `files`, saves its report to `output` and returns it.

@@ -86,7 +86,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::soak::progress::{Progress, Stall};
+    use crate::soak::client_kind::ClientKind;
+    use crate::soak::progress::{Activity, Progress, Stall};
 
     fn good() -> Outcome {
         let nemesis = vec![FaultKind::Kill, FaultKind::Pause];
@@ -109,6 +110,10 @@ mod tests {
                     "summary": {"ids": 90, "reserved": 10, "failed": 5, "unknown": 2, "stops": 0},
                 }),
                 progress,
+                activity: ClientKind::ALL
+                    .map(|kind| (kind, Activity { ids: 30, last_reservation: 2 }))
+                    .into(),
+                last_heal: 1,
                 reserved: 100,
                 after_heal: Some(Stall {
                     duration: Duration::from_secs(1),
@@ -153,6 +158,22 @@ mod tests {
         let bad = || "client 1: bad".to_owned();
         assert_eq!(problem(|it| it.run_log.runs.failures.push(bad())), bad());
         assert_eq!(problem(|it| it.run_log.aborted = Some(bad())), bad());
+    }
+
+    #[test]
+    fn skips_are_counted_apart_from_burned_ids() {
+        let mut ids = good().ids.unwrap();
+        ids.reserved += 2_000_000;
+        assert_eq!(ids.json()["skips"], 2);
+        assert_eq!(ids.burned(), 10);
+    }
+
+    #[test]
+    fn fails_unless_every_kind_of_client_outlasts_the_faults() {
+        let problem = problem_of_ids(|it| {
+            it.activity.get_mut(&ClientKind::Library).unwrap().last_reservation = 0;
+        });
+        assert_eq!(problem, "library: no progress after the last fault");
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! History statistics that `lseq check` does not report: conflicts and reservation times.
+//! History statistics that `lseq check` does not report: conflicts, reservation times and the
+//! activity of each client.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
@@ -19,6 +20,15 @@ pub(super) struct Progress {
     pub(super) conflicts: u64,
     /// The times of successful reservations, by sequence. Sorted by [`Progress::sort`].
     reserved: BTreeMap<String, Vec<u64>>,
+}
+
+/// What some of the clients have done.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Activity {
+    /// The number of IDs issued.
+    pub(super) ids: u64,
+    /// The time of the latest successful reservation, or 0.
+    pub(super) last_reservation: u64,
 }
 
 /// A period in which a sequence made no progress.
@@ -46,20 +56,21 @@ impl Stall {
 }
 
 impl Progress {
-    pub(super) fn read(&mut self, path: &Path) -> anyhow::Result<()> {
+    /// Adds a history to these counts and to `activity`.
+    pub(super) fn read(&mut self, path: &Path, activity: &mut Activity) -> anyhow::Result<()> {
         let file = File::open(path).with_context(|| format!("open {}", path.display()))?;
         let mut run = Run::default();
         for line in BufReader::new(file).split(b'\n') {
             // Skip lines truncated by a kill. `lseq check` reports any other malformed line.
             let line = line?;
             if let Ok(event) = serde_json::from_slice::<Event<'_>>(&line) {
-                self.count(&event, &mut run);
+                self.count(&event, &mut run, activity);
             }
         }
         Ok(())
     }
 
-    fn count(&mut self, event: &Event<'_>, run: &mut Run) {
+    fn count(&mut self, event: &Event<'_>, run: &mut Run, activity: &mut Activity) {
         match event {
             Event::Process(_) => *run = Run::default(),
             Event::Open(open) => {
@@ -72,8 +83,10 @@ impl Progress {
                 let generator = run.attempts.remove(&end.operation);
                 if let Some(sequence) = generator.and_then(|it| run.sequences.get(&it)) {
                     self.add(&sequence.clone(), end.time);
+                    activity.last_reservation = activity.last_reservation.max(end.time);
                 }
             }
+            Event::Give(give) => activity.ids += give.to.unwrap_or(give.id).abs_diff(give.id) + 1,
             Event::Fail(end) if end.why.as_deref() == Some(CONFLICT) => self.conflicts += 1,
             _ => {}
         }
@@ -158,7 +171,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, lines.join("\n")).unwrap();
         let mut progress = Progress::default();
-        progress.read(file.path()).unwrap();
+        progress.read(file.path(), &mut Activity::default()).unwrap();
         progress.sort();
         progress
     }

@@ -19,8 +19,9 @@ use crate::{cargo, interrupt, out, paths};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Starts a three-node cluster and three `lseq serve` processes, each of which caches a tenth of the
-keys. Redis clients request IDs for new, evicted and hot keys in three phases:
+Starts three nodes with durable settings, a store with `--protection skip-ahead`, and three
+`lseq serve` processes, each of which caches a tenth of the keys. Redis clients request IDs for new,
+evicted and hot keys in three phases:
 
   restarts   The servers restart gracefully in turn. Every key must receive exactly 1 to n.
   node-down  One node is down. Every request for a new key must succeed.
@@ -68,7 +69,10 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     let dir = history_dir(options.keep.as_deref())?;
     let program = options.binary.clone().map_or_else(|| cargo::build_lseq("release"), Ok)?;
-    let (spec, _cluster) = start_cluster(&options.cluster, options.version, &options.nemesis)?;
+    // With `skip-ahead`, per-key sequences need durable settings.
+    let stock = false;
+    let (spec, _cluster) =
+        start_cluster(&options.cluster, options.version, stock, &options.nemesis)?;
     cluster::verified_settings(&spec)?;
     let lseq = Lseq::new(program, &spec, dir.join("state"));
     lseq.prepare(0)?;

@@ -4,7 +4,7 @@ mod log;
 mod results;
 pub(crate) mod work;
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub(super) use self::results::LeaseResults;
@@ -28,6 +28,7 @@ pub(super) fn command(work: &Work, client: u16) -> Command {
     // The job is xtask's own `soak-work` subcommand.
     command.arg(std::env::current_exe().unwrap_or_else(|_| "xtask".into()));
     command.args(["soak-work", "--row", &row, "--log"]).arg(log::path(&work.dir, client));
+    command.stdout(Stdio::null());
     command
 }
 
