@@ -38,11 +38,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [features, optimized-all, exhaustive, operator, secured, crashes, data-loss, node-changes, moving-rows, compat, long]
+        suite: [features, optimized-all, exhaustive, operator, secured, data-loss, node-changes, moving-rows, compat, long]
         # The gate runs only one case of each kind in these.
         include:
           - suite: simulation sources
-          - suite: stock nodes
+          - suite: crashes
+          - suite: nodes
           - suite: live
           - suite: clients
     # The `crashes` suite drops packets with nftables.

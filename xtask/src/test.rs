@@ -88,11 +88,7 @@ enum Suite {
     Sources,
     /// Tests on a cluster with authentication and TLS
     Secured,
-    /// Crashes and restores of one node with default durability settings
-    Stock,
-    /// Automatic recovery from a power loss of three such nodes, on optimized code
-    PowerLoss,
-    /// A crash after each kind of command, and pauses, restarts and power losses of three such nodes
+    /// Crashes, power losses and restores of one and three nodes with default durability settings
     Crashes,
     /// Restores and node changes of three such nodes, with a watermark store in SQL
     DataLoss,
@@ -106,7 +102,7 @@ enum Suite {
     Nodes,
     /// Slow tests that rebuild nodes, check documented timings or run whole recoveries
     Long,
-    /// Two minutes of fault injection, on optimized code
+    /// Two minutes of fault injection into nodes with default settings, on optimized code
     Soak,
     /// Tests on a healthy cluster
     Live,
@@ -115,13 +111,12 @@ enum Suite {
 }
 
 /// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
-const LONG: [Suite; 11] = [
+const LONG: [Suite; 10] = [
     Suite::Features,
     Suite::OptimizedAll,
     Suite::Exhaustive,
     Suite::Operator,
     Suite::Secured,
-    Suite::Crashes,
     Suite::DataLoss,
     Suite::NodeChanges,
     Suite::MovingRows,
@@ -140,10 +135,10 @@ impl Suite {
     }
 
     /// Returns whether the suite runs after the others, during which the gate builds optimized code.
-    /// `Nodes` shares its cluster with `Soak`.
+    /// `Crashes` shares its cluster with `Soak`.
     fn is_late(self) -> bool {
         (Self::Optimized..=Self::Simulation).contains(&self)
-            || matches!(self, Self::PowerLoss | Self::Nodes | Self::Long | Self::Soak)
+            || matches!(self, Self::Crashes | Self::Soak)
     }
 
     /// Returns why the suite cannot or should not run.
@@ -290,9 +285,7 @@ impl<'a> Runner<'a> {
             Suite::Privileged => run_ignored("::privileged_", 1),
             Suite::Sources => sources(coverage),
             Suite::Secured => live::secured(cluster),
-            Suite::Stock => live::stock(cluster, coverage),
-            Suite::PowerLoss => live::power_loss(cluster),
-            Suite::Crashes => live::crashes(cluster),
+            Suite::Crashes => live::crashes(cluster, coverage),
             Suite::DataLoss => live::data_loss(cluster),
             Suite::NodeChanges => live::node_changes(cluster),
             Suite::MovingRows => live::moving_rows(cluster),

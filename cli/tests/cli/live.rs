@@ -16,6 +16,7 @@ use test_support::{Fault, replicas, replication, should_drop_keyspaces, topology
 #[cfg(feature = "bench")]
 use crate::bench::{has_calls, measure_until};
 use crate::env::{LSEQ, TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 /// The block size of each of eight concurrent processes.
 const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
@@ -368,8 +369,9 @@ fn live_eight_processes_share_one_sequence() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_nodes_eight_processes_survive_a_node_crash() {
-    let live = Live::ready();
-    live.env.ok(&["create", "s"]);
+    let live = Live::new();
+    live.env.ok(&["init", "--rf=3", "--protection=skip-ahead"]);
+    live.env.ok(&["create", "s", UNDAMAGED]);
     let threads = spawn_clients(&live);
     let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;
     wait_until("half of the IDs are reserved", || last_reserved(&live) >= total / 2);
@@ -379,6 +381,8 @@ fn live_nodes_eight_processes_survive_a_node_crash() {
     let all = succeeded(&join(threads));
     assert_eq!(all.len(), total);
     assert_distinct(all);
+    assert!(last_reserved(&live) < 1_000_000, "the sequence has skipped despite durable settings");
+    assert_undamaged_continues(&live.env);
 }
 
 fn last_reserved(live: &Live) -> usize {

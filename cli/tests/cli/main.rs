@@ -47,6 +47,7 @@ mod status_line;
 mod store_status;
 #[cfg(unix)]
 mod throwaway_node;
+mod undamaged;
 mod watermarks;
 #[cfg(feature = "migrate")]
 mod write_skew;

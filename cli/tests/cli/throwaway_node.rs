@@ -16,7 +16,7 @@ fn block(language: &str) -> &'static str {
 }
 
 #[test]
-#[ignore = "stock: needs one Cassandra node with default settings"]
+#[ignore = "crashes: needs one Cassandra node with default settings"]
 fn stock_the_recipe_starts_at_1_each_time_without_waiting_for_the_disks() {
     let live = Live::new();
     let store = format!("{}/{}", node_addresses()[0], live.keyspace());

@@ -1,6 +1,6 @@
 //! The test suites that need a Cassandra cluster.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::ensure;
@@ -20,8 +20,8 @@ pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sou
 /// Each test creates tables, and a schema change takes longer with every table in the cluster. After
 /// about this many tests, starting a new cluster is faster than going on.
 const TESTS_PER_CLUSTER: usize = 30;
-/// The test that the `power-loss` suite runs on three nodes.
-const POWER_LOSS: &str = "::stock_files_sequences_skip_ahead";
+/// The test of the `crashes` suite that the gate runs on three nodes.
+const POWER_LOSS: &str = "::three_nodes_files_sequences_skip_ahead";
 
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(
@@ -71,32 +71,34 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
-/// Crashes and restores one node with default durability settings.
-pub(super) fn stock(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
-    let excluded: &[&str] = match coverage {
-        Coverage::Short => &[POWER_LOSS],
-        Coverage::Full => &[],
+/// Injects faults into one node with default durability settings, and then into three.
+pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
+    let (on_one_node, on_three_nodes): (&[&str], &[&str]) = match coverage {
+        Coverage::Short => (&["::stock_"], &[POWER_LOSS]),
+        Coverage::Full => {
+            tools::require(&[Tool::Nftables])?;
+            (
+                &["::stock_", "::one_node_"],
+                &["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"],
+            )
+        }
     };
-    let names = coverage.find_tests("::stock_", excluded)?;
-    on_stock_nodes(cluster, 1, named_tests(&names, 1), &cargo::tested_lseq())
-}
 
-/// Cuts the power of three such nodes under an optimized `lseq`.
-pub(super) fn power_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
-    let lseq = cargo::build_optimized("lseq")?;
-    on_stock_nodes(cluster, 3, cargo::ignored_tests(POWER_LOSS, 1), &lseq)
-}
-
-/// Crashes one such node after each kind of command, and then injects faults into three.
-pub(super) fn crashes(cluster: &mut Guard) -> anyhow::Result<usize> {
-    tools::require(&[Tool::Nftables])?;
-    let lseq = cargo::tested_lseq();
-
-    let mut passed = on_stock_nodes(cluster, 1, cargo::ignored_tests("::one_node_", 1), &lseq)?;
-    for filter in ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"] {
-        passed += on_stock_nodes(cluster, 3, cargo::ignored_tests(filter, 1), &lseq)?;
+    // Some tests on one node run `lseq bench`, which the optimized build lacks.
+    let parts = [(1, on_one_node, cargo::tested_lseq()), (3, on_three_nodes, optimized_lseq()?)];
+    let mut passed = 0;
+    for (nodes, filters, lseq) in parts {
+        for filter in filters {
+            let tests = named_tests(&coverage.find_tests(filter, &[])?, 1);
+            passed += on_stock_nodes(cluster, nodes, tests, &lseq)?;
+        }
     }
     Ok(passed)
+}
+
+/// Returns the `lseq` that the user has selected, or else builds an optimized one.
+fn optimized_lseq() -> anyhow::Result<PathBuf> {
+    std::env::var_os(BINARY).map_or_else(|| cargo::build_optimized("lseq"), |path| Ok(path.into()))
 }
 
 /// Runs `tests` with the binary `lseq`, on nodes with default durability settings.
@@ -151,8 +153,8 @@ pub(super) fn moving_rows(cluster: &mut Guard) -> anyhow::Result<usize> {
 }
 
 pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
-    let lseq = cargo::build_optimized("lseq")?;
-    let spec = cluster.plain.clone();
+    let lseq = optimized_lseq()?;
+    let spec = ClusterSpec { stock: true, ..cluster.plain };
     cluster.up(&spec)?;
     Soak::brief(lseq)?.run_on(&spec)
 }

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, BufReader};
 use crate::live::Live;
 
 #[test]
-#[ignore = "stock: needs a default Cassandra node"]
+#[ignore = "crashes: needs a default Cassandra node"]
 fn stock_every_name_is_written_before_the_wait_for_the_disks() {
     let live = Live::new();
     let env = &live.env;

@@ -9,6 +9,7 @@ use super::fixes::{apply_fixes, findings, with_id};
 use super::node::Node;
 use crate::env::wait_until;
 use crate::live::{Live, contact_points};
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 /// Asserts that each check in `ids` has one finding, which affects only `node`.
 #[track_caller]
@@ -99,7 +100,7 @@ fn live_long_files_doctor_reports_clock_skew() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_long_doctor_reports_an_unreachable_node() {
     let live = Live::ready();
-    live.env.ok(&["create", "orders"]);
+    live.env.ok(&["create", "orders", UNDAMAGED]);
     let outage = Fault::kill(2);
     let found = findings(&live.env);
     let contact_points = contact_points();
@@ -110,6 +111,7 @@ fn live_long_doctor_reports_an_unreachable_node() {
     assert_affects(&found, &["commitlog-periodic", "replica-behind"], address);
     // The stopped node misses these reservations until hinted handoff delivers them.
     live.env.ok(&["alloc", "orders", "--count", "50", "--block", "1"]);
+    assert_undamaged_continues(&live.env);
     drop(outage);
     wait_until("the node has caught up", || findings(&live.env).is_empty());
 }

@@ -7,6 +7,7 @@ use test_support::{Fault, cluster};
 
 use super::{explained, fates};
 use crate::live::Live;
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 fn copy(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-a").args([from, to]).status().unwrap();
@@ -20,6 +21,7 @@ fn live_long_files_explain_names_both_clients_of_duplicates() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let data = workspace.join("target/cassandra/n3/data");
     let live = Live::ready();
+    live.env.ok(&["create", UNDAMAGED]);
     live.env.ok(&["alloc", "orders", "--create", "--count", "20", "--range"]);
     let snapshot = live.env.path("snapshot");
     let node = Fault::kill(3);
@@ -47,4 +49,5 @@ fn live_long_files_explain_names_both_clients_of_duplicates() {
     let clients = lines[0]["clients"].as_array().unwrap();
     assert_eq!(clients.len(), 2, "{clients:?}");
     assert_ne!(clients[0]["client"], clients[1]["client"]);
+    assert_undamaged_continues(&live.env);
 }

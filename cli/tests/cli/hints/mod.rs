@@ -42,11 +42,11 @@ cases! {
         #[ignore = "sources: needs PostgreSQL"] recovery::sources_missing_watermark_table;
     CreateKeyspace => cluster::too_many_replicas,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
-    Protect => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
+    Protect => #[ignore = "crashes: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
     Refill => recovery::both_files_lost;
     AddIndependentStore => #[ignore = "real-time: waits for a timer of the product"]
         cluster::real_time_unprotected_store;
-    AllowUnsafeKeys => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unsafe_keys;
+    AllowUnsafeKeys => #[ignore = "crashes: needs a default Cassandra node"] cluster::stock_unsafe_keys;
     Adopt => recovery::lost_creation_record;
 
     Create => sequences::missing_sequence;

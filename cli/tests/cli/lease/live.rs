@@ -9,6 +9,7 @@ use test_support::Fault;
 use super::{Host, WORK, is_running, signal_all};
 use crate::env::wait_until;
 use crate::live::Live;
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 const TTL: Duration = Duration::from_secs(10);
 const OPTIONS: [&str; 2] = ["--ttl", "10s"];
@@ -60,6 +61,7 @@ const HOSTS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_long_leases_survive_one_paused_node_but_not_two() {
     let live = Live::ready();
+    live.env.ok(&["create", UNDAMAGED]);
     let env = &live.env;
     let start = |name: &&'static str| {
         let run = ["lease", "run", name, "--", "sh", "-c", HANGS, name];
@@ -86,6 +88,7 @@ fn live_long_leases_survive_one_paused_node_but_not_two() {
     }
     drop(nodes);
     env.ok(&["lease", "run", HOSTS[0], "--", "true"]);
+    assert_undamaged_continues(env);
 }
 
 #[test]

@@ -1,8 +1,8 @@
-//! `lseq serve --auto-recover` on real nodes with Cassandra's default durability settings.
+//! `lseq serve` on real nodes with Cassandra's default durability settings.
 //!
 //! A power loss is imitated by restarting nodes from a copy of their files that is a few seconds
-//! old. In `cargo xtask test`, the `stock` suite runs the `stock_` tests on one node, `power-loss`
-//! runs the first of them on three nodes, and `crashes` runs every test on three nodes.
+//! old. `cargo xtask test crashes` runs every test on three nodes, and the `stock_` tests
+//! also on one.
 
 mod week;
 
@@ -19,35 +19,68 @@ use super::nodes::{Disks, all_nodes, node_count, restart, setting};
 use super::tickets::Tickets;
 use crate::env::{StopOnDrop, TestEnv, wait_until};
 use crate::live::Live;
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 const RECOVERED: &str = "recovered the sequence automatically";
-/// The first server takes large blocks of a busy sequence, and the second the smallest ones.
-const SERVERS: [&str; 2] = ["serve --auto-recover", "serve --auto-recover --block-size=1..10"];
 /// The server that buffers almost no IDs.
 const SMALL_BLOCKS: usize = 1;
 
-fn keyspace() -> Live {
-    let live = Live::new();
-    live.env.ok(&["init", "--rf", &node_count().to_string(), "-q"]);
-    live
+/// What lets the servers continue after lost writes.
+#[derive(Clone, Copy)]
+enum Setup {
+    /// The store has `--protection skip-ahead`.
+    SkipAhead,
+    /// The store has no protection, and the servers have `--auto-recover`.
+    AutoRecover,
+}
+
+impl Setup {
+    fn keyspace(self) -> Live {
+        let live = Live::new();
+        let replicas = node_count().to_string();
+        match self {
+            Self::SkipAhead => live.env.ok(&["init", "--rf", &replicas, "--protection=skip-ahead"]),
+            Self::AutoRecover => live.env.ok(&["init", "--rf", &replicas]),
+        };
+        live
+    }
+
+    /// The first server takes large blocks of a busy sequence, and the second the smallest ones.
+    fn servers(self) -> [&'static str; 2] {
+        match self {
+            Self::SkipAhead => ["serve", "serve --block-size=1..10"],
+            Self::AutoRecover => {
+                ["serve --auto-recover", "serve --auto-recover --block-size=1..10"]
+            }
+        }
+    }
 }
 
 /// Lets all nodes lose the writes of a few seconds.
 fn cut_power() -> Vec<Fault> {
     let disks = Disks::copy(&all_nodes());
-    sleep(Duration::from_secs(8));
+    // Even on a slow machine, this must stay below the 15 seconds that a real node can lose.
+    sleep(Duration::from_secs(5));
     disks.cut_power()
 }
 
-/// Creates `count` sequences, every fourth of them strict, and starts the servers.
-fn deploy(hosts: [TestEnv; 2], count: usize) -> Deployment {
+/// Creates `count` sequences, a quarter of them strict, and starts the servers.
+fn deploy(setup: Setup, hosts: [TestEnv; 2], count: usize) -> Deployment {
     let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
-    for (number, name) in names.iter().enumerate() {
-        let strict = (number % 4 == 3).then_some("--strict");
-        hosts[0].ok(&["create", name].into_iter().chain(strict).collect::<Vec<_>>());
-    }
+    let (buffered, strict) = names.split_at(count - count.div_ceil(4));
+    let create = |argument: &str, names: &[String]| {
+        let mut arguments = vec!["create", "--timeout=2m", argument];
+        arguments.extend(names.iter().map(String::as_str));
+        hosts[0].ok(&arguments);
+    };
+    // With `skip-ahead`, each command waits for the disks, so they run at once.
+    thread::scope(|scope| {
+        scope.spawn(|| create("--strict", strict));
+        create(UNDAMAGED, buffered);
+    });
+
     // After more than two blocks, the second server must have reserved again.
-    Deployment::start(hosts, SERVERS, Load { clients: 2, names, successes: 21 })
+    Deployment::start(hosts, setup.servers(), Load { clients: 2, names, successes: 21 })
 }
 
 /// Runs `work` while both servers issue IDs of every sequence, and asserts that none repeats.
@@ -83,16 +116,32 @@ fn crash_during_recovery(deployment: &Deployment, faults: Vec<Fault>) -> Vec<Fau
     disks.cut_power()
 }
 
-/// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
 #[test]
-#[ignore = "stock: needs a Cassandra cluster with default settings"]
-fn stock_files_sequences_skip_ahead() {
-    let live = keyspace();
+#[ignore = "crashes: needs three Cassandra nodes with default settings"]
+fn three_nodes_files_sequences_skip_ahead() {
+    assert_sequences_skip_ahead(Setup::SkipAhead);
+}
+
+#[test]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
+fn stock_files_auto_recover_skips_ahead() {
+    assert_sequences_skip_ahead(Setup::AutoRecover);
+}
+
+/// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
+fn assert_sequences_skip_ahead(setup: Setup) {
+    let live = setup.keyspace();
     let hosts = [(); 2].map(|()| live.new_env());
-    let deployment = deploy(hosts, setting("LSEQ_TEST_SEQUENCES", 4));
-    live.env.ok(&["create", "dropped"]);
-    live.env.ok(&["drop", "dropped", "--yes"]);
-    live.env.ok(&["create", "bounded", "--max", "1000"]);
+    // These commands wait for the disks, so they run at once.
+    let deployment = thread::scope(|scope| {
+        scope.spawn(|| live.env.ok(&["create", "bounded", "--max=1000", "--timeout=2m"]));
+        scope.spawn(|| {
+            live.env.ok(&["create", "dropped", "--timeout=2m"]);
+            live.env.ok(&["drop", "dropped", "--yes", "--timeout=2m"]);
+        });
+        deploy(setup, hosts, setting("LSEQ_TEST_SEQUENCES", 4))
+    });
+
     under_load(&deployment, || {
         for trial in 0..setting("LSEQ_TEST_TRIALS", 1) {
             let mut faults = cut_power();
@@ -121,6 +170,8 @@ fn stock_files_sequences_skip_ahead() {
             }
         }
     });
+
+    assert_undamaged_continues(&live.env);
     live.env.fails(1, "dropped", &["alloc", "dropped"]);
     // The margin does not fit, so the sequence waits for an operator to choose one.
     live.env.fails(1, "has not been recovered", &["alloc", "bounded"]);
@@ -145,12 +196,13 @@ fn host_with_independent_store(live: &Live) -> TestEnv {
 
 /// `LSEQ_TEST_KEYS` sets the number of keys.
 #[test]
-#[ignore = "stock: needs a Cassandra cluster with default settings"]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn stock_files_keys_continue_from_an_independent_store() {
-    let live = keyspace();
+    let live = Setup::AutoRecover.keyspace();
     let hosts = [(); 2].map(|()| host_with_independent_store(&live));
+    let other_host = host_with_independent_store(&live);
     let tickets = &Tickets::create(&hosts[0]);
-    let deployment = &deploy(hosts, 4);
+    let deployment = &deploy(Setup::AutoRecover, hosts, 4);
     let keys: Vec<_> = (0..setting("LSEQ_TEST_KEYS", 16)).map(|key| format!("k{key}")).collect();
     let (failures, gaps) = (&AtomicUsize::new(0), &AtomicUsize::new(0));
     let use_keys = |keys: &[String]| {
@@ -192,6 +244,7 @@ fn stock_files_keys_continue_from_an_independent_store() {
     });
     assert_contains!(deployment.log(), RECOVERED);
     assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000, "the evidence was complete");
+    assert_undamaged_continues(&other_host);
     let numbers: i64 = keys.iter().map(|key| tickets.last(key)).sum();
     println!("{numbers} numbers of keys; {failures:?} calls failed and burned {gaps:?}");
 }
@@ -212,8 +265,8 @@ fn without_network(work: impl FnOnce()) {
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_harmless_faults_cause_no_skip() {
-    let live = keyspace();
-    let deployment = deploy([(); 2].map(|()| live.new_env()), 4);
+    let live = Setup::SkipAhead.keyspace();
+    let deployment = deploy(Setup::SkipAhead, [(); 2].map(|()| live.new_env()), 4);
     under_load(&deployment, || {
         for node in all_nodes() {
             nodetool(&node.to_string(), ["drain"]);
@@ -233,6 +286,7 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
     });
     assert!(!deployment.log().contains("may have been lost"), "{}", deployment.log());
     assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000);
+    assert_undamaged_continues(&live.env);
 }
 
 /// Measures the losses that `docs/reference/verification.md` reports.
@@ -240,7 +294,9 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_which_failures_lose_reservations() {
     const SEQUENCES: usize = 20;
-    let live = keyspace();
+    // A protection would hide the losses.
+    let live = Live::ready();
+    live.env.ok(&["create", UNDAMAGED]);
     let lose = |case: &str, crashed: &[usize], down: Option<usize>| {
         let names: Vec<_> = (0..SEQUENCES).map(|number| format!("{case}-{number}")).collect();
         let each = |command| names.iter().map(move |name| [command, name.as_str()]);
@@ -255,6 +311,8 @@ fn three_nodes_files_which_failures_lose_reservations() {
         lost
     };
     assert_eq!(lose("one", &[1], None), 0);
+    // The other failures can look like a restore, which stops all sequences.
+    assert_undamaged_continues(&live.env);
     lose("one-while-another-is-down", &[1], Some(2));
     lose("two", &[1, 2], None);
     assert_eq!(lose("all", &[1, 2, 3], None), SEQUENCES);

@@ -30,7 +30,7 @@ async fn publish(node: SocketAddr) -> SocketAddr {
 }
 
 #[test]
-#[ignore = "stock: needs one Cassandra node with default settings, and Linux"]
+#[ignore = "crashes: needs one Cassandra node with default settings, and Linux"]
 fn stock_a_single_node_needs_no_map() {
     let runtime = Runtime::new().unwrap();
     let address = runtime.block_on(publish(node_addresses()[0]));

@@ -6,6 +6,7 @@ use test_support::{Fault, assert_contains};
 use super::nodes::{all_nodes, restart, signal_nodes};
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 fn words(command: &str) -> Vec<&str> {
     command.split(' ').collect()
@@ -41,12 +42,15 @@ fn one_node_files_decisions_survive() {
     // Each check runs on a new host, which knows only what the node has kept.
     let on_new_host = |command| live.new_env().run(&words(command));
     live.env.ok(&words("create orders --max 5"));
+    live.env.ok(&["create", UNDAMAGED]);
     for (command, check, expected) in [
         ("alter orders --max 777", "status orders", "777"),
         ("drop orders --yes", "alloc orders", "dropped"),
         ("advance orders --above 500 --recreate", "alloc orders", "501"),
         ("move --to sqlite:new.db --execute", "alloc orders", "moved"),
     ] {
+        // This comes first, because the last command moves all sequences away.
+        assert_undamaged_continues(&live.env);
         crash_after(&live.env, command);
         assert_contains!(on_new_host(check), expected);
     }
@@ -56,9 +60,11 @@ fn one_node_files_decisions_survive() {
 #[ignore = "crashes: needs a Cassandra node with default settings"]
 fn one_node_files_protections_and_new_sequences_survive() {
     let live = Live::ready();
+    live.env.ok(&["create", UNDAMAGED]);
     crash_after(&live.env, "init --protection skip");
     crash_after(&live.env, "create orders");
     assert_eq!(live.new_env().ok(&words("alloc orders")), "1000001\n");
+    assert_undamaged_continues(&live.env);
     crash_after(&live.env, "init --protection independent --watermark-store sqlite:other.db");
     live.new_env().fails(1, "requires a watermark store", &words("alloc orders"));
 }

@@ -13,12 +13,13 @@ use super::nodes::{all_nodes, node_count, node_dir, restart, setting, signal_nod
 use super::tickets::Tickets;
 use crate::env::{TestEnv, ids, wait_until};
 use crate::live::{Live, column, plain};
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
-/// Creates a keyspace with a replica on every node, and the sequence `orders`.
+/// Creates a keyspace with a replica on every node, and the sequences `orders` and [`UNDAMAGED`].
 fn keyspace() -> Live {
     let live = Live::new();
     live.env.ok(&["init", "--rf", &node_count().to_string(), "-q"]);
-    live.env.ok(&["create", "orders"]);
+    live.env.ok(&["create", "orders", UNDAMAGED]);
     live
 }
 
@@ -96,7 +97,7 @@ fn lost_numbers(live: &Live, tickets: &Tickets, keys: &[String]) -> i64 {
 /// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes: of an ordinary
 /// sequence and, on a single node, also of keys.
 #[test]
-#[ignore = "stock: needs a Cassandra cluster with default settings"]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn stock_files_crash_reissues_no_id() {
     let wanted = setting("LSEQ_TEST_TRIALS", 1);
     let live = keyspace();
@@ -139,6 +140,9 @@ fn stock_files_crash_reissues_no_id() {
             assert!(issued.insert(id), "ID {id} was reissued after crash {crashes}");
         }
         if rollbacks >= wanted && (key_rollbacks >= wanted || node_count() > 1) {
+            // Without a protection, a crash can look like a restore, which stops all sequences
+            // until the recovery.
+            assert_undamaged_continues(env);
             println!(
                 "{crashes} crashes, {rollbacks} rollbacks of `orders`, {key_rollbacks} of keys, {} \
                  unique IDs",
@@ -154,7 +158,7 @@ fn stock_files_crash_reissues_no_id() {
 }
 
 #[test]
-#[ignore = "stock: needs a Cassandra cluster with default settings"]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
     let live = keyspace();
     let mut issued = alloc(&live.env);
@@ -171,6 +175,7 @@ fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
     for server in &servers {
         assert!(incr(server).unwrap_err().contains("lseq recover"));
     }
+    assert_undamaged_continues(&live.env);
 
     live.new_env().ok(&["recover", "--execute"]);
     for server in &servers {
@@ -180,7 +185,7 @@ fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
 }
 
 #[test]
-#[ignore = "stock: needs a Cassandra cluster with default settings"]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn stock_a_running_server_follows_an_advance_and_a_drop() {
     let live = keyspace();
     let server = Served::start(&live.env, &[]);
@@ -196,6 +201,7 @@ fn stock_a_running_server_follows_an_advance_and_a_drop() {
     assert!(poll().any(|id| id.unwrap() > 900_000));
     live.new_env().ok(&["drop", "orders", "--yes"]);
     assert!(poll().find_map(Result::err).unwrap().contains("dropped"));
+    assert_undamaged_continues(&live.env);
 }
 
 /// Restores every table of a single-node keyspace from the snapshot with the keyspace's name.
@@ -212,7 +218,7 @@ fn restore_snapshot(keyspace: &str) {
 
 /// `LSEQ_TEST_KEYS` sets the number of keys.
 #[test]
-#[ignore = "stock: needs one Cassandra node with default settings"]
+#[ignore = "crashes: needs one Cassandra node with default settings"]
 fn stock_files_snapshot_restore_is_refused_until_recovered() {
     let live = keyspace();
     let independent = format!("sqlite:{}", live.env.path("watermarks.db").display());
@@ -247,6 +253,8 @@ fn stock_files_snapshot_restore_is_refused_until_recovered() {
     assert!(incr(&replacement).unwrap_err().contains("lseq recover"));
     wait_for_refusal(&first, &mut issued);
     operator.ok(&["recover", "--execute"]);
+    // A restore may stop all sequences, but only until the recovery.
+    assert_undamaged_continues(first_host);
     wait_for_recovery(&first, &mut issued);
     wait_for_recovery(&replacement, &mut issued);
     for (server, keys) in

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::{self, sleep};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use lamport_seq::{Client, Sequence};
 use test_support::{Fault, assert_contains, contact_points, nodetool};
@@ -13,6 +13,7 @@ use crate::env::{StopOnDrop, wait_until};
 use crate::live::Live;
 use crate::serve::Served;
 use crate::serve::nodes::{Disks, all_nodes, restart};
+use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 /// A `bigint`, an `int` and an eight-digit sequence, with the options that create them.
 const SEQUENCES: [(&str, &[&str]); 3] = [
@@ -23,14 +24,14 @@ const SEQUENCES: [(&str, &[&str]); 3] = [
 const MARGIN: i64 = 1_000_000;
 /// The service takes 50 IDs per second from each sequence and each of its clients.
 const PAUSE: Duration = Duration::from_millis(20);
-/// The timeout of the Java and Python clients. A wait for the disks takes 15 seconds.
-const SERVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The metric that counts the requests for which the server has waited for the store.
+const WAITS: &str = r#"wait_seconds_count{protocol="redis"}"#;
 
 struct Week {
     live: Live,
     /// The first and the last ID of everything that was issued, by sequence.
     issued: Mutex<BTreeMap<&'static str, Vec<(i64, i64)>>>,
-    /// The calls of the service that have waited or failed.
+    /// The calls of the service that have failed. The library's calls fail instead of waiting.
     delays: Mutex<Vec<String>>,
     /// The service's latest ID, by client and sequence.
     latest: Mutex<BTreeMap<(&'static str, &'static str), i64>>,
@@ -94,11 +95,7 @@ impl Week {
     fn use_server(&self, name: &'static str, server: &Served) {
         let mut connection = server.client();
         self.serve("server", name, || {
-            let called = Instant::now();
             let reply = connection.request(&format!("INCR {name}"));
-            if called.elapsed() > SERVER_TIMEOUT {
-                self.delays.lock().unwrap().push(format!("server {name}: {:?}", called.elapsed()));
-            }
             reply.strip_prefix(':').map(|id| id.parse().unwrap()).ok_or(reply)
         });
     }
@@ -111,9 +108,17 @@ impl Week {
         }
     }
 
-    fn assert_no_delay(&self, event: &str) {
+    /// Runs `work`, and asserts that the service takes all its IDs from memory meanwhile.
+    fn assert_no_delay(&self, server: &Served, event: &str, work: impl FnOnce()) {
+        let server_waits = || server.metric("", WAITS).unwrap();
+        let before = server_waits();
+        self.delays.lock().unwrap().clear();
+
+        work();
+
         let first = self.delays.lock().unwrap().first().cloned();
-        assert_eq!(first, None, "the service has waited during {event}");
+        assert_eq!(first, None, "a call has failed during {event}");
+        assert_eq!(server_waits(), before, "the server has waited during {event}");
     }
 
     fn run_batch_jobs(&self, name: &'static str) {
@@ -127,22 +132,22 @@ impl Week {
         assert_contains!(self.alloc(name, 3_000_000).1, "other clients will wait too");
     }
 
-    fn play_events_beside_the_service(&self) {
+    fn play_events_beside_the_service(&self, server: &Served) {
         // The clients measure the demand in their first seconds.
         for_each_sequence(|name| self.await_service(name, 0));
         sleep(Duration::from_secs(20));
-        self.delays.lock().unwrap().clear();
 
-        for_each_sequence(|name| self.run_batch_jobs(name));
-        self.assert_no_delay("the batch jobs");
+        self.assert_no_delay(server, "the batch jobs", || {
+            for_each_sequence(|name| self.run_batch_jobs(name));
+        });
 
-        let before = for_each_sequence(|name| self.command(name));
-        restart_in_turn();
-        let after = for_each_sequence(|name| self.command(name));
-        for (name, id) in &after {
-            assert!(id - before[name] < MARGIN, "{name} has skipped");
-        }
-        self.assert_no_delay("the rolling restart");
+        self.assert_no_delay(server, "the rolling restart", || {
+            let before = for_each_sequence(|name| self.command(name));
+            restart_in_turn();
+            for (name, id) in for_each_sequence(|name| self.command(name)) {
+                assert!(id - before[name] < MARGIN, "{name} has skipped");
+            }
+        });
 
         // The power loss includes these ranges, although they were issued.
         let disks = Disks::copy(&all_nodes());
@@ -192,6 +197,7 @@ fn three_nodes_files_an_ordinary_week_needs_no_operator() {
         is_over: AtomicBool::new(false),
     };
     week.live.env.ok(&["init", "--rf=3", "--protection=skip-ahead"]);
+    week.live.env.ok(&["create", UNDAMAGED]);
     let options = BTreeMap::from(SEQUENCES);
     for_each_sequence(|name| week.live.env.ok(&[&["create", name], options[name]].concat()));
 
@@ -216,8 +222,9 @@ fn three_nodes_files_an_ordinary_week_needs_no_operator() {
             scope.spawn(move || week.use_library(name, &sequence));
             scope.spawn(move || week.use_server(name, server));
         }
-        week.play_events_beside_the_service();
+        week.play_events_beside_the_service(server);
     });
     client.blocking_shutdown();
     week.assert_unique();
+    assert_undamaged_continues(&host);
 }
