@@ -64,16 +64,14 @@ async fn live_nodes_s13_a_paused_replica_is_avoided_before_the_driver_notices() 
     let sequence = blocks_of_ten(&store, "paused").await.unwrap();
     sequence.reserve(10).await.unwrap();
     let _paused = Fault::pause(first_replica(&keyspace, "paused"));
-    let started = Instant::now();
-    sequence.reserve(10).await.unwrap();
-    let took = started.elapsed();
-    assert!(took < 2 * REQUEST_TIMEOUT, "{took:?}");
-    let started = Instant::now();
     for _ in 0..10 {
         sequence.reserve(10).await.unwrap();
     }
-    let took = started.elapsed();
-    assert!(took < REQUEST_TIMEOUT, "the paused node was tried again: {took:?}");
+
+    // Every write to the paused node times out. The client then avoids it for 30 seconds, which can
+    // end once during a slow run.
+    let timeouts = sequence.statistics().unknown;
+    assert!(timeouts <= 2, "{timeouts} writes have timed out");
 }
 
 #[tokio::test]
