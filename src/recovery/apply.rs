@@ -26,29 +26,67 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
         return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
     }
 
+    recover_row(&catalog, plan, target).await
+}
+
+/// Moves an ordinary row or a parent row to `target`, and ends its stop for a restore.
+#[boxed]
+pub(super) async fn recover_row(
+    catalog: &Catalog,
+    plan: &Plan,
+    target: Target,
+) -> Result<(), Error> {
     if plan.evidence.is_per_key {
-        parent::recover(&catalog, plan, target).await?;
+        parent::recover(catalog, plan, target).await?;
     } else {
-        recover_ordinary(&catalog, plan, target).await?;
+        recover_ordinary(catalog, plan, target).await?;
     }
 
     if plan.evidence.decisions().show_restore() {
-        end_restore_stop(&catalog, &plan.evidence.name).await?;
+        end_stop(catalog, plan, Ending::RestoreOnly).await?;
     }
     Ok(())
 }
 
-/// Returns a recovered sequence to service, if it is stopped because of a restore (S39).
+/// Which stop in the journal a recovery may end.
+#[derive(Clone, Copy)]
+pub(super) enum Ending {
+    /// Only one for a restore (S39), which needs no margin if the evidence is complete.
+    RestoreOnly,
+    /// Any, because the recovery with this tag has applied the margin. That is recorded even if the
+    /// sequence was not stopped.
+    AfterMargin(Uuid),
+}
+
+/// Returns a recovered sequence to service. Returns the entry that was written, if any.
 #[boxed]
-pub(super) async fn end_restore_stop(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+pub(super) async fn end_stop(
+    catalog: &Catalog,
+    plan: &Plan,
+    ending: Ending,
+) -> Result<Option<Entry>, Error> {
     let catalog = catalog.for_recovery();
-    if catalog.read_entry(Kind::Margin, name).await?.is_some_and(Entry::is_restore_stop) {
-        catalog.close_entry(Kind::Margin, name, Uuid::nil()).await?;
-        if let Err(error) = catalog.post(NoticeKind::Change, name).await {
-            catalog.notice_error.get_or_init(|| error);
-        }
+    let name = &plan.evidence.name;
+    let instances = &plan.evidence.instances();
+
+    let read = catalog.with_journal(|journal| journal.of(instances).read(Kind::Margin, name));
+    let stop = read.await?.filter(|entry| entry.is_open);
+    let tag = match ending {
+        Ending::AfterMargin(tag) => tag,
+        Ending::RestoreOnly if stop.is_some_and(Entry::is_restore_stop) => Uuid::nil(),
+        Ending::RestoreOnly => return Ok(None),
+    };
+    let closed = catalog
+        .with_journal(|journal| journal.of(instances).close(Kind::Margin, name, tag))
+        .await?;
+
+    // The open entry has kept followers from resuming after the notice of the recovery itself (S20).
+    if stop.is_some()
+        && let Err(error) = catalog.post(NoticeKind::Change, name).await
+    {
+        catalog.notice_error.get_or_init(|| error);
     }
-    Ok(())
+    Ok(Some(closed))
 }
 
 /// Gives an ordinary sequence the value and bounds of `target`, and raises its watermarks. If the

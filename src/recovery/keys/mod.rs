@@ -174,10 +174,7 @@ impl KeyRecovery {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
 
-        parent::recover(catalog, plan, target).await?;
-        if plan.evidence.decisions().show_restore() {
-            apply::end_restore_stop(catalog, &plan.evidence.name).await?;
-        }
+        apply::recover_row(catalog, plan, target).await?;
         plan.keys = Some(report);
         Ok(())
     }

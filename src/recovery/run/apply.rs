@@ -13,8 +13,9 @@ use super::{Input, Proposal, Recovery, Timeouts};
 use crate::catalog::{Catalog, disk, skipping};
 use crate::error::Error;
 use crate::evidence::Kind;
+use crate::recovery::apply::Ending;
 use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
-use crate::store::{NoticeKind, StoreErrorKind};
+use crate::store::StoreErrorKind;
 
 impl<I: Input> Recovery<I> {
     /// Carries out the plans, and waits until running servers have had time to react and the
@@ -63,15 +64,17 @@ impl<I: Input> Recovery<I> {
     /// Ends the remaining stops for a restore (S39): those of sequences that needed no change, and
     /// those that a client has written during this run.
     async fn end_restore_stops(&self) -> Result<(), Error> {
-        let is_recovered = |candidate: &Candidate| {
+        let is_recovered = |candidate: &&Candidate| {
             candidate.plan().is_ok_and(|plan| plan.action != Action::Blocked)
                 && (candidate.is_included() || !candidate.shows_loss())
         };
 
         for (name, entry) in self.list_entries(Kind::Margin).await? {
             let candidate = self.candidates.iter().find(|candidate| candidate.name == name);
-            if entry.is_restore_stop() && candidate.is_some_and(is_recovered) {
-                apply::end_restore_stop(&self.catalog, &name).await?;
+            if entry.is_restore_stop()
+                && let Some(Ok(plan)) = candidate.filter(is_recovered).map(Candidate::plan)
+            {
+                apply::end_stop(&self.catalog, plan, Ending::RestoreOnly).await?;
             }
         }
         Ok(())
@@ -225,13 +228,6 @@ impl<I: Input> Recovery<I> {
             // Keep the tag of the recovery that last involved the sequence, or nil if none has.
             let tag = self.margins.tag(&candidate.name).unwrap_or_default();
             self.margins.close(&self.catalog, candidate, tag).await?;
-        }
-
-        // Notify followers again. They could not resume after the notice of the plan itself,
-        // because the open entry still stopped the sequence (S20).
-        if was_open && let Err(error) = self.catalog.post(NoticeKind::Change, &candidate.name).await
-        {
-            self.catalog.notice_error.get_or_init(|| error);
         }
         Ok(())
     }

@@ -12,17 +12,11 @@ use super::candidate::Candidate;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
+use crate::recovery::apply::{Ending, end_stop};
 use crate::values::SequenceName;
 
 /// How long after a run the same command counts as its repetition, and not as a new recovery.
 const REPETITION: Duration = Duration::from_secs(3600);
-
-/// Whether a sequence has yet to move by the margin.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Progress {
-    Due,
-    Done,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Margins(pub(super) BTreeMap<SequenceName, Entry>);
@@ -66,7 +60,13 @@ impl Margins {
         candidate: &Candidate,
         tag: Uuid,
     ) -> Result<(), Error> {
-        self.set(catalog, candidate, Progress::Due, tag).await
+        let catalog = catalog.for_recovery();
+        let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
+        let opened = catalog.with_journal(|journal| {
+            let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
+            journal.open(Kind::Margin, &candidate.name, tag)
+        });
+        self.update(candidate, opened.await.map(Some))
     }
 
     /// Records that a sequence no longer needs the margin.
@@ -76,27 +76,18 @@ impl Margins {
         candidate: &Candidate,
         tag: Uuid,
     ) -> Result<(), Error> {
-        self.set(catalog, candidate, Progress::Done, tag).await
+        let plan = candidate.plan().map_err(Error::clone)?;
+        self.update(candidate, end_stop(catalog, plan, Ending::AfterMargin(tag)).await)
     }
 
-    async fn set(
+    /// Remembers the entry that was `written` for a sequence.
+    fn update(
         &mut self,
-        catalog: &Catalog,
         candidate: &Candidate,
-        progress: Progress,
-        tag: Uuid,
+        written: Result<Option<Entry>, Error>,
     ) -> Result<(), Error> {
-        let name = &candidate.name;
-        let is_open = progress == Progress::Due;
-        let catalog = catalog.for_recovery();
-        let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
-
-        let set = catalog.with_journal(|journal| {
-            let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
-            journal.set(Kind::Margin, name, is_open, tag)
-        });
-        match set.await {
-            Ok(entry) => drop(self.0.insert(name.clone(), entry)),
+        match written {
+            Ok(entry) => self.0.extend(entry.map(|entry| (candidate.name.clone(), entry))),
             Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => {}
             Err(error) => return Err(error),
         }
