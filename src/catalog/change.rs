@@ -26,7 +26,12 @@ pub(super) async fn advance(
         if may_wait_for_disks(advance) { Some(skipping::enter(catalog).await?) } else { None };
 
     let owned = catalog.clone();
-    let work = |operation| async move { apply_advance(&owned, operation, advance).await };
+    let skips = admission.as_ref().is_some_and(|admission| admission.era.is_some());
+    let work = |mut operation: Operation| async move {
+        // If a crash left the row over a margin behind a watermark, it would prove a restore (S39).
+        operation.protocol.defers_watermarks = skips;
+        apply_advance(&owned, operation, advance).await
+    };
     let advanced = catalog.run(name, work).await?;
 
     if let Some(admission) = admission {
@@ -34,7 +39,12 @@ pub(super) async fn advance(
             // A revival closes the journal entry of the drop, which must survive a crash too.
             admission.leave(vec![name.clone()]).await?;
         }
-        admission.cover(name).await?;
+        if let Some(row) = admission.cover(name).await? {
+            let raise = |operation: Operation| async move {
+                operation.protocol.raise_watermarks(&row, operation.deadline).await
+            };
+            catalog.run(name, raise).await.map_err(Error::after_change)?;
+        }
     }
     Ok(advanced)
 }

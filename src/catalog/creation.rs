@@ -235,6 +235,6 @@ impl Creation {
         // An application that makes sure of its sequence need not wait for the skips of the others.
         let awaited_skip = self.may_exist.then_some(name);
         let admission = skipping::enter_for(catalog, awaited_skip).await;
-        admission.map_err(Error::after_change)?.cover(name).await
+        admission.map_err(Error::after_change)?.cover(name).await.map(drop)
     }
 }

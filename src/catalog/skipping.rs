@@ -138,10 +138,11 @@ impl Admission {
         }
     }
 
-    /// S33: waits until a skip would find the sequence, and pass the value that it has now.
+    /// S33: waits until a skip would find the sequence, and pass the value that it has now. Returns
+    /// that row, unless the store does not skip.
     #[boxed]
-    pub(super) async fn cover(&self, name: &SequenceName) -> Result<(), Error> {
-        let Some(era) = self.era else { return Ok(()) };
+    pub(super) async fn cover(&self, name: &SequenceName) -> Result<Option<Row>, Error> {
+        let Some(era) = self.era else { return Ok(None) };
         let catalog = &self.catalog;
         let row = catalog.retry(&|until| catalog.store.store().read(name, until)).await;
         let row = row.map_err(Error::after_change)?.ok_or_else(|| not_on_disk(catalog))?;
@@ -149,7 +150,7 @@ impl Admission {
         self.await_creation(name, row).await?;
         let guard = catalog.store.guard();
         guard.cover(era, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
-        if guard.is_outdated(era) { Err(not_on_disk(catalog)) } else { Ok(()) }
+        if guard.is_outdated(era) { Err(not_on_disk(catalog)) } else { Ok(Some(row)) }
     }
 
     /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its

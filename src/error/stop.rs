@@ -183,11 +183,20 @@ impl Stop {
     pub(crate) const STORE_WAS_RESTORED: &str = "a client has stopped every sequence, because one \
         of them shows that the whole store has lost writes, as in a restore";
 
+    /// The advice for evidence that may come from a copy, but has been published all the same (S41).
+    pub(crate) const MAY_SHARE_SCOPE: &str = "If a host uses both a store and a copy of it, also \
+        give the copy its own `--watermark-scope`";
+
     /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
         // Unlike other advice, these two explain why the sequence has stopped, so they come first.
         if self.advice.as_deref() == Some(Self::STORE_WAS_RESTORED) {
-            return format!("{}; {}", Self::STORE_WAS_RESTORED, self.remedy());
+            return format!(
+                "{}; {}. {}",
+                Self::STORE_WAS_RESTORED,
+                self.remedy(),
+                Self::MAY_SHARE_SCOPE
+            );
         }
         if self.advice.as_deref() == Some(Self::TOO_SMALL_TO_SKIP) {
             return format!(

@@ -38,7 +38,10 @@ impl Locations {
         let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
         for (location, read) in self.all.iter().zip(join_all(reads).await) {
             match read {
-                Ok(watermarks) => report.found.extend(location.found(watermarks)),
+                Ok(watermarks) => {
+                    self.note_origins(location, &watermarks);
+                    report.found.extend(location.found(watermarks));
+                }
                 Err(error) => report.failures.push(location.failure(error)),
             }
         }
@@ -178,7 +181,8 @@ impl Locations {
         for location in &self.all {
             for instance in instances {
                 let scope = location.scope(&identity.with_instance(*instance), Some(parent));
-                sources.extend(location.scopes_to_scan(scope).map(|scope| KeySource {
+                let scopes = location.scopes_to_scan(scope, deadline).await?;
+                sources.extend(scopes.into_iter().map(|scope| KeySource {
                     origin: location.origin.clone(),
                     store: location.store.clone(),
                     scope,

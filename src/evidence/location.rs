@@ -9,12 +9,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
+use super::sections::{IgnoredCopies, Sections};
 use super::unnamed::Aliased;
 use crate::runtime::{boxed, lock};
 use crate::store::watermark::key_scope::key_scope;
 use crate::store::watermark::{Claim, Claimed, OWN_SCOPE};
 use crate::store::{
-    DurableWatermark, StoreError, StoreErrorKind, StoreIdentity, Upkeep, WatermarkStore,
+    DurableWatermark, Store, StoreError, StoreErrorKind, StoreIdentity, Upkeep, WatermarkStore,
 };
 use crate::text::shell_word;
 use crate::values::SequenceName;
@@ -22,11 +23,14 @@ use crate::values::SequenceName;
 /// How long an optional location is skipped after a permanent error, such as a missing table.
 const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
 
+#[derive(Clone)]
 pub(super) struct Location {
     pub(super) origin: WatermarkOrigin,
     pub(super) store: Arc<dyn WatermarkStore>,
     /// The same object as `store`, if that includes the evidence of the unnamed scope.
     pub(super) aliased: Option<Arc<Aliased>>,
+    /// The sections through which `store` reaches a host's directory, if the store is a cluster.
+    pub(super) sections: Option<Arc<Sections>>,
     failures: Arc<Failures>,
 }
 
@@ -46,12 +50,17 @@ impl Location {
             origin: WatermarkOrigin { kind, location, is_required: true },
             store,
             aliased: None,
+            sections: None,
             failures: Arc::default(),
         }
     }
 
     pub(super) fn optional(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
-        let mut location = Self::required(kind, store);
+        Self::required(kind, store).to_optional()
+    }
+
+    pub(super) fn to_optional(&self) -> Self {
+        let mut location = Self { failures: Arc::default(), ..self.clone() };
         location.origin.is_required = false;
         location
     }
@@ -59,18 +68,38 @@ impl Location {
     /// Returns this location with the evidence that was recorded without the cluster's name.
     pub(super) fn with_alias(&self) -> Self {
         let aliased = Arc::new(Aliased::new(self.store.clone(), self.origin.kind));
-        Self {
-            origin: self.origin.clone(),
-            store: aliased.clone(),
-            aliased: Some(aliased),
-            failures: self.failures.clone(),
-        }
+        Self { store: aliased.clone(), aliased: Some(aliased), ..self.clone() }
+    }
+
+    /// Returns this host directory with only the evidence that applies to the cluster of `store`.
+    pub(super) fn with_sections(&self, store: &Arc<dyn Store>, ignored: IgnoredCopies) -> Self {
+        let host = match &self.sections {
+            // A recovery opens handles for each sequence, which need not all select the sections.
+            Some(sections) if sections.is_for(store, ignored) => return self.clone(),
+            Some(sections) => &sections.host,
+            None => &self.store,
+        };
+        let sections = Arc::new(Sections::new(host.clone(), store.clone(), ignored));
+        Self { store: sections.clone(), sections: Some(sections), ..self.clone() }
     }
 
     /// Returns the scopes to scan for all evidence of `scope`.
-    pub(super) fn scopes_to_scan(&self, scope: String) -> impl Iterator<Item = String> + use<> {
+    pub(super) async fn scopes_to_scan(
+        &self,
+        scope: String,
+        deadline: Instant,
+    ) -> Result<Vec<String>, StoreError> {
         let secondary = self.aliased.as_ref().and_then(|aliased| aliased.secondary(&scope));
-        [scope].into_iter().chain(secondary)
+        let mut scopes = match &self.sections {
+            Some(sections) => match sections.scopes_to_read(&scope, deadline).await {
+                // The scan fails in the same way, and reports only this location as unreadable.
+                Err(error) if !error.is_transient() => vec![scope],
+                selected => selected?,
+            },
+            None => vec![scope],
+        };
+        scopes.extend(secondary);
+        Ok(scopes)
     }
 
     /// Returns the scope that a write to `scope` goes to.

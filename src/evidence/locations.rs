@@ -16,6 +16,7 @@ use super::declaration::{Access, Declaration, Declared};
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
+use super::sections::Sections;
 use super::server::ServerInUse;
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
 use super::unnamed::without_name;
@@ -65,6 +66,9 @@ pub(crate) struct Locations {
 
 impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
+        let is_cluster = store.host_ids(Instant::now()).is_some();
+        let options = if is_cluster { options.with_sections(&store) } else { options };
+
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         // Only the default scope contains the cluster's name.
         let others = options.locations.iter().map(|location| match options.scope {
@@ -136,8 +140,11 @@ impl Locations {
     /// Returns the store's identity, with the scope that these locations use for it.
     #[boxed]
     pub(crate) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
-        let StoreIdentity { scope, instance } = self.default_identity(deadline).await?;
-        Ok(StoreIdentity { scope: self.options.scope.clone().unwrap_or(scope), instance })
+        Ok(self.with_chosen_scope(self.default_identity(deadline).await?))
+    }
+
+    fn with_chosen_scope(&self, StoreIdentity { scope, instance }: StoreIdentity) -> StoreIdentity {
+        StoreIdentity { scope: self.options.scope.clone().unwrap_or(scope), instance }
     }
 
     async fn default_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
@@ -153,7 +160,21 @@ impl Locations {
         for aliased in self.all.iter().filter_map(|location| location.aliased.as_ref()) {
             aliased.identify(&identity);
         }
+        for sections in self.sections() {
+            sections.identify(self.with_chosen_scope(identity.clone()));
+        }
         Ok(lock(&self.identity).insert(identity).clone())
+    }
+
+    fn sections(&self) -> impl Iterator<Item = &Sections> {
+        self.all.iter().filter_map(|location| location.sections.as_deref())
+    }
+
+    /// Lets the host record which tables the store was restored from, if `location` shows it (S41).
+    pub(super) fn note_origins(&self, location: &Location, watermarks: &[DurableWatermark]) {
+        if location.is_own() {
+            self.sections().for_each(|sections| sections.note_origins(watermarks));
+        }
     }
 
     /// Returns the UUID by which the journal names this store, however its URL is spelled.
@@ -183,6 +204,16 @@ impl Locations {
         deadline: Instant,
     ) -> Result<StoreIdentity, StoreError> {
         Ok(self.instances_of(state, deadline).await?.0)
+    }
+
+    /// Returns whether the store's tables were recreated since a sequence was opened.
+    pub(crate) async fn has_new_tables(
+        &self,
+        state: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<bool, StoreError> {
+        let opened_in = self.identity_of(state, deadline).await?.instance;
+        Ok(self.store.identity(deadline).await?.instance != opened_in)
     }
 
     /// Like [`identity_of`](Self::identity_of), but also returns the sequence's instances.
@@ -274,6 +305,7 @@ impl Locations {
             watermarks.extend(location.read(&scope, &state.name, deadline).await?);
         }
 
+        self.note_origins(location, &watermarks);
         if location.is_own() {
             for watermark in &watermarks {
                 state.note_stored(*watermark);
@@ -419,6 +451,7 @@ impl Locations {
     }
 
     /// Writes `watermark` to every location at once.
+    #[boxed]
     pub(crate) async fn raise_everywhere(
         &self,
         identity: &StoreIdentity,
@@ -430,6 +463,21 @@ impl Locations {
         let writes = self.all.iter().map(|location| async move {
             location.raise(&location.scope(identity, parent), name, watermark, deadline).await
         });
+        join_all(writes).await.into_iter().collect()
+    }
+
+    /// Writes a sequence's `watermark` to every location but the store's own table.
+    #[boxed]
+    pub(crate) async fn raise_outside_store(
+        &self,
+        identity: &StoreIdentity,
+        name: &SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let outside = self.all.iter().filter(|location| !location.is_own());
+        let writes =
+            outside.map(|location| location.raise(&identity.scope, name, watermark, deadline));
         join_all(writes).await.into_iter().collect()
     }
 

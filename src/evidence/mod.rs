@@ -11,6 +11,7 @@
 //! - A *location* keeps watermarks: a table in the store itself, a directory on the client's host,
 //!   or the *watermark store*, a second database that identifiers call `independent`.
 //! - A *scope* separates the watermarks of different stores within a location.
+//! - A *section* separates those of different clusters with one scope, within a host's directory.
 //! - An *instance* is one creation of a store's tables. A restore into new tables and a clone are
 //!   both new instances with the old rows, so evidence from another instance may be a clone's.
 //! - An *identity* is the UUID in a row's `created` column, which changes if the sequence is
@@ -48,6 +49,7 @@ mod replicas;
 mod report;
 mod restarts;
 mod room;
+mod sections;
 mod server;
 mod skip_obstacle;
 mod state;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::Declaration;
 use super::location::Location;
 use super::report::WatermarkKind;
-use crate::store::WatermarkStore;
+use super::sections::IgnoredCopies;
+use crate::store::{Store, WatermarkStore};
 
 /// Additional watermark locations, for
 /// [`StoreHandle::with_watermarks`](crate::StoreHandle::with_watermarks).
@@ -36,6 +37,7 @@ pub struct WatermarkOptions {
     pub(super) locations: Vec<Arc<Location>>,
     pub(super) scope: Option<String>,
     pub(super) assumed: Option<Declaration>,
+    ignored: IgnoredCopies,
 }
 
 impl WatermarkOptions {
@@ -58,7 +60,7 @@ impl WatermarkOptions {
     /// Overrides the store's [scope](crate::store::StoreIdentity::scope) in these locations. An
     /// empty name selects the default.
     ///
-    /// Use it to separate a clone that kept the cluster name, or to find the watermarks of a store
+    /// Use it to separate a clone of the nodes' disks, or to find the watermarks of a store
     /// that was restored under another name.
     pub fn scope(mut self, scope: impl Into<String>) -> Self {
         self.scope = Some(scope.into()).filter(|scope| !scope.is_empty());
@@ -66,11 +68,26 @@ impl WatermarkOptions {
     }
 
     /// Makes the locations on this host optional.
-    pub(crate) fn with_optional_hosts(mut self) -> Self {
-        for location in
-            self.locations.iter_mut().filter(|location| location.origin.kind == WatermarkKind::Host)
-        {
-            *location = Arc::new(Location::optional(WatermarkKind::Host, location.store.clone()));
+    pub(crate) fn with_optional_hosts(self) -> Self {
+        self.map_hosts(Location::to_optional)
+    }
+
+    /// Also reads the host's evidence from clusters that are only presumed to be copies (S41).
+    pub(crate) fn with_presumed_copies(self) -> Self {
+        Self { ignored: IgnoredCopies::Proven, ..self }
+    }
+
+    /// Separates the host's evidence for the cluster of `store` from that of its copies (S41).
+    pub(super) fn with_sections(self, store: &Arc<dyn Store>) -> Self {
+        let ignored = self.ignored;
+        self.map_hosts(|host| host.with_sections(store, ignored))
+    }
+
+    fn map_hosts(mut self, map: impl Fn(&Location) -> Location) -> Self {
+        for location in &mut self.locations {
+            if location.origin.kind == WatermarkKind::Host {
+                *location = Arc::new(map(location));
+            }
         }
         self
     }

@@ -188,7 +188,7 @@ impl WatermarkState {
     }
 
     /// Returns the store instances of a sequence. Its keys use them too.
-    pub(super) fn instances(&self) -> Option<Instances> {
+    pub(crate) fn instances(&self) -> Option<Instances> {
         lock(&self.inner).instances.as_deref().cloned()
     }
 

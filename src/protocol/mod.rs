@@ -87,6 +87,7 @@
 //! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `protection/follow/read_repair.rs` |
 //! | S39 | A restore that one sequence proves stops the others too | `protection/restore.rs` |
 //! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `protection/open.rs` |
+//! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
 
 mod attempt;
 mod await_turn;
@@ -116,7 +117,7 @@ pub(crate) use self::keys::Parent;
 use self::pending::Pending;
 pub use self::protection::Follower;
 pub(crate) use self::protection::resume_recovered;
-pub(crate) use self::protection::{Position, escalated, stop_all_if_restored};
+pub(crate) use self::protection::{Followers, Position, escalated, publish};
 use self::protection::{Protection, Purpose};
 pub(crate) use self::replicas::{Answer, IfDown};
 pub(crate) use self::request::{Plan, Request};

@@ -34,6 +34,9 @@ pub(crate) struct Protocol {
     pub(crate) parent: Option<Arc<Parent>>,
     /// Whether an ordinary sequence has been found under this key's name.
     pub(crate) is_name_taken: AtomicBool,
+    /// Whether an operator's change leaves the watermarks to its caller, which raises them once the
+    /// change is on disk (S33).
+    pub(crate) defers_watermarks: bool,
 }
 
 /// Whether an applied write is confirmed by a read.
@@ -80,6 +83,7 @@ impl Protocol {
             warned_of_clock_skew: AtomicBool::new(false),
             parent: None,
             is_name_taken: AtomicBool::new(false),
+            defers_watermarks: false,
         }
     }
 

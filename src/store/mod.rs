@@ -33,6 +33,7 @@ pub mod sqlite;
 pub(crate) mod watermark;
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -268,6 +269,14 @@ pub trait Store: Any + Send + Sync {
     #[doc(hidden)]
     fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
         let _ = (previous, deadline);
+        None
+    }
+
+    /// Returns the host IDs of the cluster, as far as they are known, or `None` if the store is not
+    /// a cluster (S41). This is called for every reservation, so it should rarely send a request.
+    #[doc(hidden)]
+    fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+        let _ = deadline;
         None
     }
 

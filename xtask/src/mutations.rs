@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 132] = [
+const MUTATIONS: [(&str, CaughtBy); 141] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -54,6 +54,9 @@ const MUTATIONS: [(&str, CaughtBy); 132] = [
     ("claim-slow-unchecked", CaughtBy::ClaimSimulation),
     ("claim-unconditional", CaughtBy::ClaimSimulation),
     ("conflict-claimed", CaughtBy::Simulation),
+    ("copy-read-by-original", CaughtBy::RuleTests),
+    ("copy-skip-kept-on-host", CaughtBy::RuleTests),
+    ("copy-source-unread", CaughtBy::RuleTests),
     ("crash-checkpoint-unsynced", CaughtBy::RuleTests),
     ("crash-creation-unsynced", CaughtBy::CrashSimulation),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
@@ -162,11 +165,16 @@ const MUTATIONS: [(&str, CaughtBy); 132] = [
     ("replicas-unawaited", CaughtBy::RuleTests),
     ("reserve-filled-once", CaughtBy::ClaimSimulation),
     ("reserve-ignores-idle", CaughtBy::ClaimSimulation),
+    ("restore-presumed-after-advance", CaughtBy::RuleTests),
     ("restore-presumed-after-crash", CaughtBy::RuleTests),
     ("restore-presumed-after-edit", CaughtBy::RuleTests),
+    ("restore-presumed-by-stale-host", CaughtBy::RuleTests),
+    ("restore-proof-erased", CaughtBy::RuleTests),
     ("restore-stops-one", CaughtBy::RuleTests),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
+    ("stop-carried-to-new-keyspace", CaughtBy::RuleTests),
+    ("stop-for-rejected-request", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),
     ("strict-buffered", CaughtBy::Simulation),
     ("supervisor-forgets-floor", CaughtBy::ClaimSimulation),

@@ -30,7 +30,8 @@ pub(crate) enum Kind {
     /// Open while a move to the store in the tag is unfinished, in both stores. The tag is nil once
     /// the sequence may be in service in this store.
     Move,
-    /// The time of the sequence's latest skip that is on disk.
+    /// The time of the sequence's latest skip that is on disk. Only the store keeps it, because on
+    /// a host, the skip of a clone could pass for that of the original (S25).
     Skip,
     /// The furthest ID that an advance has excluded. See [`Entry::of_floor`].
     Floor,
@@ -61,6 +62,8 @@ pub(crate) enum Kind {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Store,
+    /// Likewise, but the scope names the instance.
+    StoreByInstance,
     Independent,
     /// Likewise, but the scope names the store.
     IndependentByStore,
@@ -84,7 +87,7 @@ impl Kind {
             Self::Original => ("journal/originals", Place::IndependentByStore),
             Self::Margin => ("journal/margins", Place::Everywhere),
             Self::Move => ("journal/moves", Place::Store),
-            Self::Skip => ("journal/skips", Place::EverywhereByInstance),
+            Self::Skip => ("journal/skips", Place::StoreByInstance),
             Self::Floor => ("journal/floors", Place::Store),
             Self::Checkpoint => ("journal/checkpoints", Place::Store),
             Self::MoveLock => ("journal/claims", Place::BothStores),
@@ -110,11 +113,17 @@ impl Kind {
                 Place::IndependentByStore | Place::EverywhereForAllInstances | Place::BothStores,
                 WatermarkKind::Independent,
             ) => Some(format!("{prefix}/{scope}")),
-            (Place::Store | Place::Independent | Place::IndependentByStore, _)
-            | (Place::BothStores, WatermarkKind::Host) => None,
-            (Place::EverywhereByInstance, WatermarkKind::Store) => {
+            (Place::StoreByInstance | Place::EverywhereByInstance, WatermarkKind::Store) => {
                 Some(format!("{prefix}/{instance}/"))
             }
+            (
+                Place::Store
+                | Place::StoreByInstance
+                | Place::Independent
+                | Place::IndependentByStore,
+                _,
+            )
+            | (Place::BothStores, WatermarkKind::Host) => None,
             (_, WatermarkKind::Store) => Some(prefix.to_owned()),
             _ => Some(format!("{prefix}/{instance}/{scope}")),
         }
@@ -127,7 +136,7 @@ impl Kind {
 
     /// Returns whether these entries can be written to a store that lacks its table of watermarks.
     pub(super) fn works_without_table(self) -> bool {
-        self.layout().1 == Place::EverywhereByInstance
+        matches!(self.layout().1, Place::StoreByInstance | Place::EverywhereByInstance)
     }
 
     /// Returns the name of the only entry of a kind that concerns the whole store.

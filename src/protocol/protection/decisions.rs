@@ -3,12 +3,12 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::publish::{PUBLISH_TIMEOUT, publish};
+use super::publish::{Followers, PUBLISH_TIMEOUT, publish};
 use crate::error::Error;
 use crate::evidence::{Access, Decisions, Entry, Instances, Kind, refused};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
-use crate::store::{Row, StoreIdentity};
+use crate::store::{Row, StoreError, StoreIdentity};
 use crate::values::Definition;
 
 impl Protocol {
@@ -45,11 +45,27 @@ impl Protocol {
         // The decisions bind this client even if it cannot publish them.
         let own = decisions.without_clones();
         let until = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
+        if own.show_loss() && !root.is_in_same_store(until).await.unwrap_or(false) {
+            return Ok(decisions);
+        }
         drop(self.publish_decisions(&own, until).await);
         if own.show_loss() {
-            drop(publish(&self.handle, &root.state, until).await);
+            drop(publish(&self.handle, &root.state, Followers::Notified, until).await);
         }
         Ok(decisions)
+    }
+
+    /// Returns whether the store is still the one in which this sequence was opened, or continues
+    /// it. A client that outlives its keyspace must not carry stops into the next one.
+    async fn is_in_same_store(&self, deadline: Instant) -> Result<bool, StoreError> {
+        let Self { locations, state, .. } = self;
+        // A declared watermark store restores its sequences in any new tables (S30).
+        if locations.claims() || !locations.has_new_tables(&state.watermarks, deadline).await? {
+            return Ok(true);
+        }
+
+        let found = self.store.read_quorum(self.name(), deadline).await?;
+        Ok(found.zip(state.row()).is_some_and(|(found, known)| found.created == known.created))
     }
 
     /// Returns the decisions that allow or stop the next attempt. Rapid attempts share a read.

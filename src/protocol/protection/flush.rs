@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use tokio::time::{Instant, timeout};
 
-use super::publish::publish;
+use super::publish::{Followers, publish};
 use crate::handle::{SequenceState, StoreHandle};
 use crate::runtime::TIMEOUT;
 use crate::runtime::concurrent::join_all;
@@ -45,7 +45,9 @@ async fn flush_state(
 ) -> Result<(), StoreError> {
     match state.check() {
         // S19: callers see a stop before the task that detected it has finished publishing.
-        Err(stop) if stop.cause.is_loss() => publish(store, state, deadline).await,
+        Err(stop) if stop.cause.is_loss() => {
+            publish(store, state, Followers::Notified, deadline).await
+        }
         _ => store.locations().write_deferred(&state.watermarks, deadline).await,
     }
 }

@@ -33,7 +33,7 @@ pub use self::follow::Follower;
 pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
-pub(crate) use self::restore::stop_all_if_restored;
+pub(crate) use self::publish::{Followers, publish};
 pub(super) use self::watermarks::Opened;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::Opened;
 use crate::error::{Error, Stop, StopCause};
-use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkReport};
+use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkKind, WatermarkReport};
 use crate::protocol::{Answer, IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::Row;
@@ -157,8 +157,15 @@ impl Protocol {
                     && ahead().all(|found| evidence.may_be_from_clone(found))
             }
         };
+        // A clone of the nodes' disks has the same tables and host IDs, so it looks like this store.
+        let is_from_outside = verdict == Verdict::DropLost
+            || (matches!(verdict, Verdict::Behind(_))
+                && ahead().any(|found| found.origin.kind != WatermarkKind::Store));
+
         let advice = if may_be_clone {
             Some(CLONE_ADVICE)
+        } else if is_from_outside && self.store.replicas().is_some() {
+            Some(Stop::MAY_SHARE_SCOPE)
         } else if verdict == Verdict::InDoubt && evidence.decisions.show_restore() {
             Some(Stop::STORE_WAS_RESTORED)
         } else if cause == StopCause::AwaitingRecovery

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::restore::stop_all_if_restored;
+use super::restore::{Survey, can_be_witness, stop_all_if_restored};
 use crate::error::{Error, StopCause};
 use crate::evidence::Announcement;
 use crate::handle::{SequenceState, StoreHandle};
@@ -22,6 +22,15 @@ use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 /// The longest that publishing may delay the error for a stop.
 pub(super) const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Whether publishing also tells the running clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Followers {
+    /// They check the sequence at once, and discard their buffers.
+    Notified,
+    /// They keep their buffers, and are held back only for as long as the row is behind.
+    Undisturbed,
+}
+
 impl Protocol {
     /// Returns `result`. If it reports a loss, first publishes what this client knows (S19).
     pub(crate) async fn publish_if_lost<T>(
@@ -31,12 +40,11 @@ impl Protocol {
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_loss()) {
             self.handle.recoveries().request(self.name());
-            // Stopping every sequence can take longer than publishing this one.
-            stop_all_if_restored(&self.handle, &self.state, halfway_to(deadline)).await;
 
-            let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
-            let request = || publish_sequence(&self.handle, &self.state, deadline);
-            if let Err(error) = self.retry_locations(&mut Retry::until(deadline), request).await {
+            // The first attempt gets more time, because it may have to stop every sequence.
+            let retry = &mut Retry::until(deadline.min(Instant::now() + PUBLISH_TIMEOUT));
+            let request = || publish(&self.handle, &self.state, Followers::Notified, deadline);
+            if let Err(error) = self.retry_locations(retry, request).await {
                 let sequence = self.name();
                 tracing::warn!(
                     target: "lamport_seq::watermarks", %sequence,
@@ -47,53 +55,39 @@ impl Protocol {
         result
     }
 
-    /// Raises the watermarks for a loss that a replica has yet to confirm (S37). That holds back
-    /// the other clients only for as long as the row is behind, and lets them keep their buffers.
-    #[boxed]
+    /// Raises the watermarks for a loss that a replica has yet to confirm (S37).
     pub(in crate::protocol) async fn share_evidence(&self, deadline: Instant) {
-        let Self { locations, state, .. } = self;
         let deadline = halfway_to(deadline).min(Instant::now() + PUBLISH_TIMEOUT);
-        stop_all_if_restored(&self.handle, state, halfway_to(deadline)).await;
-
-        let Ok(identity) = locations.identity_of(&state.watermarks, deadline).await else { return };
-        let parent = state.parent.as_ref().map(|parent| &parent.sequence);
-        for watermark in state.furthest_known(identity.instance) {
-            // After a failure, the client still remembers the evidence, and its next call tries again.
-            drop(
-                locations
-                    .raise_everywhere(&identity, parent, self.name(), watermark, deadline)
-                    .await,
-            );
-        }
+        // After a failure, the client still remembers the evidence, and its next call tries again.
+        drop(publish(&self.handle, &self.state, Followers::Undisturbed, deadline).await);
     }
 }
 
-/// Tells the other clients that a sequence has lost writes, and perhaps the whole store.
+/// Tells the other clients that a sequence has lost writes, and stops all sequences if that proves
+/// a restore (S39).
+///
+/// Raises the watermarks in every location to the furthest rows that this handle knows of. If a key
+/// has lost writes, it also *marks* the parent row, which stops all keys until a recovery. Each
+/// step runs even if an earlier one has failed.
 #[boxed]
-pub(super) async fn publish(
+pub(crate) async fn publish(
     handle: &StoreHandle,
     state: &Arc<SequenceState>,
+    followers: Followers,
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    stop_all_if_restored(handle, state, halfway_to(deadline)).await;
-    publish_sequence(handle, state, deadline).await
-}
+    let survey = if can_be_witness(handle, state) {
+        Some(stop_all_if_restored(handle, state, halfway_to(deadline)).await)
+    } else {
+        None
+    };
 
-/// Tells the other clients that a sequence has lost writes.
-///
-/// Raises the watermarks in every location to the furthest rows that this handle knows of, and
-/// writes a notice for running clients. If a key has lost writes, it also *marks* the parent row,
-/// which stops all keys until a recovery. Each step runs even if an earlier one has failed.
-#[boxed]
-pub(super) async fn publish_sequence(
-    handle: &StoreHandle,
-    state: &SequenceState,
-    deadline: Instant,
-) -> Result<(), StoreError> {
+    let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
     let store = &**handle.store();
     let locations = handle.locations();
     let identity = &locations.identity_of(&state.watermarks, deadline).await?;
     let name = &state.sequence;
+    let parent = state.parent.as_ref().map(|parent| &parent.sequence);
 
     let mut watermarks = state.furthest_known(identity.instance);
     let lost_keys = state.watermarks.lost_keys();
@@ -104,9 +98,12 @@ pub(super) async fn publish_sequence(
     let until = if needs_mark { halfway_to(deadline) } else { deadline };
 
     let mut writes = Vec::new();
-    for watermark in &watermarks {
-        let parent = None;
-        writes.push(locations.raise_everywhere(identity, parent, name, *watermark, until));
+    for &watermark in &watermarks {
+        writes.push(if may_erase_proof(survey.as_ref(), watermark) {
+            locations.raise_outside_store(identity, name, watermark, until)
+        } else {
+            locations.raise_everywhere(identity, parent, name, watermark, until)
+        });
     }
     for key in &lost_keys {
         let watermark = DurableWatermark::new(key.watermark.row, identity.instance);
@@ -116,11 +113,32 @@ pub(super) async fn publish_sequence(
     if needs_mark {
         published = published.and(mark(store, state, deadline).await);
     }
+    // Only a transient failure counts, because the store's own table is optional.
+    if let Some(error) = survey.and_then(Result::err).filter(StoreError::is_transient) {
+        published = Err(error);
+    }
 
-    watermarks.extend(lost_keys.iter().map(|key| key.watermark));
-    let news = Announcement { watermarks, is_published: published.is_ok() };
-    announce(store, state, news, deadline).await?;
+    if followers == Followers::Notified {
+        watermarks.extend(lost_keys.iter().map(|key| key.watermark));
+        let news = Announcement { watermarks, is_published: published.is_ok() };
+        announce(store, state, news, deadline).await?;
+    }
     published
+}
+
+/// Returns whether writing `watermark` to the store's own table could hide a restore (S39).
+///
+/// The table may have been emptied since the `survey`, and nobody would ever find the watermark
+/// missing if it were written again. A second read would leave the same gap.
+fn may_erase_proof(
+    survey: Option<&Result<Survey, StoreError>>,
+    watermark: DurableWatermark,
+) -> bool {
+    match survey {
+        Some(Ok(survey)) => !survey.lacks(watermark),
+        Some(Err(_)) => true,
+        None => false,
+    }
 }
 
 /// Notifies the followers, but only of news. They would otherwise answer each other forever (S20).

@@ -4,9 +4,9 @@
 //! host has used. Such a sequence is the *witness* if all replicas lack one of its writes, both in
 //! the row and in the store's own table of watermarks. An edit of the row leaves that table intact.
 //!
-//! Publishing the witness's loss (S19) raises the watermark again, and so removes the proof. This
-//! file's work therefore comes first, and a client that is killed during it leaves the proof for
-//! the next one.
+//! Publishing the witness's loss (S19) raises the watermark again, and so removes the proof.
+//! `publish.rs`, the only caller, therefore does this file's work first, and a client that is killed
+//! during it leaves the proof for the next one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,9 @@ use crate::runtime::concurrent::try_join_all;
 use crate::runtime::{Tag, boxed};
 use crate::store::pages::Pages;
 use crate::store::watermark::OWN_SCOPE;
-use crate::store::{DurableWatermark, Notice, NoticeKind, Row, Store, StoreError};
+use crate::store::{
+    DurableWatermark, Notice, NoticeKind, Replicas, Row, Store, StoreError, StoreFuture,
+};
 use crate::values::SequenceName;
 
 /// How many sequences are stopped at a time.
@@ -28,6 +30,7 @@ const CONCURRENCY: usize = 32;
 const PAGE_SIZE: u32 = 1000;
 
 /// A write that both a row and the store's own watermarks have lost.
+#[derive(Clone, Copy)]
 struct Loss {
     watermark: DurableWatermark,
     row: Option<Row>,
@@ -40,28 +43,50 @@ struct Loss {
 enum Finding {
     Restored(Loss),
     NotRestored,
-    /// A skip may yet cover the loss.
+    /// A skip may yet cover the loss, or a backup may yet be loaded into new tables.
     Undecided,
+}
+
+/// One read of a sequence's watermarks in the store's own table, followed by a read of its row.
+pub(super) struct Survey {
+    own: Vec<DurableWatermark>,
+    loss: Option<Loss>,
+}
+
+/// Returns whether the sequence of `state` is of a kind that can prove a restore.
+pub(super) fn can_be_witness(handle: &StoreHandle, state: &SequenceState) -> bool {
+    // A watermark store has evidence for every sequence, so each one detects its own loss.
+    let skips = matches!(handle.declaration(), Declaration::Skip { .. });
+    state.parent.is_none() && (skips || !handle.has_independent_store())
 }
 
 /// Stops the other sequences for all clients if that of `state` proves a restore. Calling this
 /// again continues after a failure, and covers the sequences that the restore has added since.
+///
+/// Returns what a quorum of replicas had, and fails only if that could not be read.
 #[boxed]
-pub(crate) async fn stop_all_if_restored(
+pub(super) async fn stop_all_if_restored(
+    handle: &StoreHandle,
+    state: &Arc<SequenceState>,
+    deadline: Instant,
+) -> Result<Survey, StoreError> {
+    // Ask before reading the row, or a skip could end unnoticed in between.
+    let has_skipped = handle.guard().is_released(&state.sequence);
+    let survey = Survey::of_quorum(&**handle.store(), state, deadline).await?;
+
+    match examine(handle, state, &survey, has_skipped, deadline).await {
+        Ok(finding) => act_on(finding, handle, state, deadline).await,
+        Err(error) => tracing::debug!(%error, "cannot tell whether the store was restored"),
+    }
+    Ok(survey)
+}
+
+async fn act_on(
+    finding: Finding,
     handle: &StoreHandle,
     state: &Arc<SequenceState>,
     deadline: Instant,
 ) {
-    // A watermark store has evidence for every sequence, so each one detects its own loss.
-    let skips = matches!(handle.declaration(), Declaration::Skip { .. });
-    if state.parent.is_some() || (handle.has_independent_store() && !skips) {
-        return;
-    }
-
-    let finding = match examine(handle, state, deadline).await {
-        Ok(finding) => finding,
-        Err(error) => return tracing::debug!(%error, "cannot tell whether the store was restored"),
-    };
     let Ok(mut restore) = timeout_at(deadline, handle.restore().lock()).await else { return };
 
     let stopped = match finding {
@@ -147,30 +172,34 @@ async fn dismiss(
     Ok(())
 }
 
+/// Decides what the loss in a `quorum` of replicas shows about the whole store.
 async fn examine(
     handle: &StoreHandle,
     state: &SequenceState,
+    quorum: &Survey,
+    has_skipped: bool,
     deadline: Instant,
 ) -> Result<Finding, StoreError> {
     let guard = handle.guard();
     let name = &state.sequence;
 
-    // Ask before reading the row, or a skip could end unnoticed in between.
-    let has_skipped = guard.is_released(name);
-    let Some(loss) = find_loss(&**handle.store(), state, deadline).await? else {
-        return Ok(Finding::NotRestored);
+    let loss = match handle.store().replicas().filter(|_| quorum.loss.is_some()) {
+        Some(replicas) => Survey::of_all(replicas, state, deadline).await?.loss,
+        None => quorum.loss,
     };
+    let Some(loss) = loss else { return Ok(Finding::NotRestored) };
 
     // Tables that were created since the sequence was opened may belong to an unrelated store.
-    let opened_in = handle.locations().identity_of(&state.watermarks, deadline).await?.instance;
     let identity = loss.row.and_then(|row| row.created);
-    let is_same_store = (identity.is_some() && identity == loss.watermark.row.created)
-        || handle.store().identity(deadline).await?.instance == opened_in;
+    let is_same_sequence = identity.is_some() && identity == loss.watermark.row.created;
+    if !is_same_sequence && handle.locations().has_new_tables(&state.watermarks, deadline).await? {
+        return Ok(if loss.row.is_none() { Finding::Undecided } else { Finding::NotRestored });
+    }
 
     let margin = handle.locations().journal(deadline).read(Kind::Margin, name).await?;
     let stop = margin.filter(|entry| entry.is_open);
     let is_being_recovered = stop.and_then(Entry::recovery).is_some();
-    if !is_same_store || is_being_recovered {
+    if is_being_recovered {
         return Ok(Finding::NotRestored);
     }
 
@@ -186,45 +215,81 @@ async fn examine(
     Ok(Finding::Restored(loss))
 }
 
-/// Looks for a write that all replicas lack, both in the row and in the store's own watermarks.
-async fn find_loss(
-    store: &dyn Store,
-    state: &SequenceState,
-    deadline: Instant,
-) -> Result<Option<Loss>, StoreError> {
-    let Some(table) = store.watermarks() else { return Ok(None) };
-    let name = &state.sequence;
+impl Survey {
+    async fn of_quorum(
+        store: &dyn Store,
+        state: &SequenceState,
+        deadline: Instant,
+    ) -> Result<Self, StoreError> {
+        let Some(table) = store.watermarks() else {
+            return Ok(Self { own: Vec::new(), loss: None });
+        };
+        let reads = async {
+            let own = table.read_watermarks(OWN_SCOPE, &state.sequence, deadline).await?;
+            Ok((own, store.read_quorum(&state.sequence, deadline).await?))
+        };
+        Self::find_loss(state, Box::pin(reads)).await
+    }
 
-    // Take these before the reads, or a concurrent reservation would look like a loss (S17).
-    let stored = state.watermarks.stored();
-    let evidence = state.watermarks.evidence();
-    let earlier = state.watermarks.erased();
+    async fn of_all(
+        replicas: &dyn Replicas,
+        state: &SequenceState,
+        deadline: Instant,
+    ) -> Result<Self, StoreError> {
+        let name = &state.sequence;
+        let reads = async {
+            let own = replicas.read_watermarks_from_all(OWN_SCOPE, name, deadline).await?;
+            Ok((own, replicas.read_row_from_all(name, deadline).await?))
+        };
+        Self::find_loss(state, Box::pin(reads)).await
+    }
 
-    let compare = |own: Vec<DurableWatermark>, row: Option<Row>| {
+    /// Looks for a write that `reads` find neither in the store's own watermarks nor in the row.
+    async fn find_loss(
+        state: &SequenceState,
+        reads: StoreFuture<'_, (Vec<DurableWatermark>, Option<Row>)>,
+    ) -> Result<Self, StoreError> {
+        // Take these before the reads, or a concurrent reservation would look like a loss (S17).
+        let mut stored = state.watermarks.stored();
+        let evidence = state.watermarks.evidence();
+        let (found, row) = reads.await?;
         let is_ahead = |seen: &DurableWatermark| seen.contradicts(row.as_ref());
+
+        // A server of an earlier keyspace may have published watermarks that do not apply here.
+        let instances = state.watermarks.instances();
+        let applies = |seen: &DurableWatermark| {
+            instances.as_ref().is_none_or(|instances| instances.related.contains(&seen.instance))
+                || row.is_some_and(|row| row.created == seen.row.created)
+        };
+        stored.retain(applies);
+        let own: Vec<_> = found.iter().copied().filter(applies).collect();
+
         // The table can lag behind a host's watermark (S18), so that counts only if the table is
-        // exactly as far as the row. A missing row may also be left from a restore long recovered.
-        let is_level =
-            row.is_some_and(|row| own.is_empty() || own.iter().any(|kept| kept.has_reached(&row)));
-        let from_hosts = evidence.iter().filter(|_| is_level && !own.iter().any(is_ahead));
+        // exactly as far as the row. If the row is missing or was created again, the host may only
+        // remember a restore that was recovered long ago.
+        let is_level = |row: &Row| own.is_empty() || own.iter().any(|kept| kept.has_reached(row));
+        let level = row.filter(|row| is_level(row) && !own.iter().any(is_ahead));
+        let from_hosts =
+            evidence.iter().filter(|seen| level.is_some_and(|row| row.created == seen.row.created));
+
         let erased = (stored.iter().chain(from_hosts).copied())
             // Without a node, the watermark is that of a creation, which a crash can undo.
             .filter(|seen| is_ahead(seen) && !seen.row.timestamp.node.is_nil())
             .filter(|seen| own.iter().all(|kept| seen.contradicts(Some(&kept.row))))
             .max_by_key(DurableWatermark::position);
 
-        let watermark = erased.or(earlier.filter(is_ahead));
+        // Remember the result, because the loss is published even if it is not yet proven.
+        let watermark = erased.or(state.watermarks.erased().filter(is_ahead));
         state.watermarks.set_erased(watermark);
-        Some(Loss { watermark: watermark?, row, is_unpublished: erased.is_some() })
-    };
+        let is_unpublished = erased.is_some();
+        let loss = watermark.map(|watermark| Loss { watermark, row, is_unpublished });
+        Ok(Self { own: found, loss })
+    }
 
-    // The quorum's result is remembered, because the loss is published even if a replica is down.
-    let own = table.read_watermarks(OWN_SCOPE, name, deadline).await?;
-    let loss = compare(own, store.read_quorum(name, deadline).await?);
-    let Some(replicas) = store.replicas().filter(|_| loss.is_some()) else { return Ok(loss) };
-
-    let own = replicas.read_watermarks_from_all(OWN_SCOPE, name, deadline).await?;
-    Ok(compare(own, replicas.read_row_from_all(name, deadline).await?))
+    /// Returns whether the store's own table had yet to reach `watermark`.
+    pub(super) fn lacks(&self, watermark: DurableWatermark) -> bool {
+        watermark.merge_into(&mut self.own.clone())
+    }
 }
 
 impl Loss {

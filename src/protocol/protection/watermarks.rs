@@ -124,9 +124,13 @@ impl Protocol {
         Ok(evidence)
     }
 
-    /// Raises every durable watermark to a confirmed row (S18).
+    /// Raises every durable watermark to a confirmed row (S18), unless they are
+    /// [deferred](Self::defers_watermarks).
     #[boxed]
     pub(crate) async fn raise_watermarks(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        if self.defers_watermarks {
+            return Ok(());
+        }
         self.raise_at(Urgency::Immediate, row, deadline).await
     }
 

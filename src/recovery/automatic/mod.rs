@@ -205,9 +205,9 @@ impl Automatic {
         if self.method != Method::Skip {
             // A watermark store knows every reservation, so the row only has to catch up with it.
             let catalog = self.catalog();
-            let outcome = self
-                .retry_or_refuse(name, losses, |is_last| evidence::recover(&catalog, name, is_last))
-                .await?;
+            let outcome =
+                self.retry_or_refuse(|is_last| evidence::recover(&catalog, name, is_last)).await?;
+            self.report(name, &outcome);
 
             // If a stopped sequence had to move, others have probably lost writes too. The flag
             // requests an examination of all of them.
@@ -222,15 +222,18 @@ impl Automatic {
         } else if must_skip && !self.guard().is_outdated(losses.era) {
             // The sequence has yet to skip for `losses`, and no later crash has made that
             // pointless.
-            let outcome = self
-                .retry_or_refuse(name, losses, |is_last| self.skip(name, losses, is_last))
-                .await?;
+            let outcome = self.retry_or_refuse(|is_last| self.skip(name, losses, is_last)).await?;
+            if matches!(outcome, Outcome::Refused(_)) {
+                self.stop(name, losses).await?;
+            }
+            self.report(name, &outcome);
             drop(permit);
             self.release(name, outcome, losses).await?;
         } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
             // No new crash explains this stop, so the margin may not cover its cause. The sequence
             // is recovered only if all that it has lost is an earlier skip.
-            let outcome = self.retry_or_refuse(name, losses, |_| self.pass_lost_skip(name)).await?;
+            let outcome = self.retry_or_refuse(|_| self.pass_lost_skip(name)).await?;
+            self.report(name, &outcome);
             drop(permit);
 
             if matches!(outcome, Outcome::Moved { .. }) {
@@ -308,14 +311,12 @@ impl Automatic {
     }
 
     /// Runs `attempt` up to `ATTEMPTS` times, since another client's recovery can interfere with
-    /// it, and logs the outcome. Its argument says whether it is the last attempt.
+    /// it. Its argument says whether it is the last attempt.
     ///
     /// If all attempts fail, the outcome is a refusal. This function fails only if the store is
-    /// unavailable, or may have crashed again since `losses`.
+    /// unavailable, or rejects the requests of a skip.
     async fn retry_or_refuse<F: Future<Output = Result<Outcome, Error>>>(
         &self,
-        name: &SequenceName,
-        losses: &Losses,
         attempt: impl Fn(bool) -> F,
     ) -> Result<Outcome, Error> {
         let mut attempts = 1;
@@ -323,6 +324,10 @@ impl Automatic {
             match Box::pin(attempt(attempts == ATTEMPTS)).await {
                 Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
                 Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+                // This says nothing about the sequence: `lseq init` may be creating the tables.
+                Err(error @ Error::Refused { .. }) if self.method == Method::Skip => {
+                    return Err(error);
+                }
                 Err(Error::RecoveryBlocked { reason, .. }) => break Outcome::Refused(reason),
                 Err(error) => break Outcome::Refused(error.to_string()),
                 Ok(outcome) => break outcome,
@@ -330,19 +335,18 @@ impl Automatic {
             attempts += 1;
         };
 
-        // A sequence that cannot skip must stop for all clients. But a further crash may have
-        // caused the refusal, and the next skip would deal with that, so check the nodes first.
-        if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
-            self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
-            // An error means that no recent poll rules out such a crash, so it counts as one.
-            if !self.guard().is_current(losses.era).unwrap_or(false) {
-                return Err(disk::not_on_disk(&self.catalog()));
-            }
-            apply::stop(&self.catalog(), name).await?;
-        }
-
-        self.report(name, &outcome);
         Ok(outcome)
+    }
+
+    /// Stops a sequence that cannot skip, for all clients. Fails instead if the cluster may have
+    /// crashed again, because that may have caused the refusal, and the next skip deals with it.
+    async fn stop(&self, name: &SequenceName, losses: &Losses) -> Result<(), Error> {
+        self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
+        // An error means that no recent poll rules out such a crash, so it counts as one.
+        if !self.guard().is_current(losses.era).unwrap_or(false) {
+            return Err(disk::not_on_disk(&self.catalog()));
+        }
+        apply::stop(&self.catalog(), name).await
     }
 
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {

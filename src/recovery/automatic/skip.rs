@@ -10,7 +10,7 @@ use super::{Automatic, Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Journal, Losses, MARGIN_IDS, MIN_IDS_TO_SKIP};
-use crate::protocol::stop_all_if_restored;
+use crate::protocol::{Followers, publish};
 use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
 use crate::runtime::{Tag, deadline};
@@ -120,7 +120,8 @@ impl Automatic {
             // If the loss is too large for a crash, no sequence can rely on its skip (S39).
             let (state, _) = self.store.track(name);
             state.watermarks.remember(&plan.evidence.watermarks, Some(&row));
-            stop_all_if_restored(&self.store, &state, deadline(catalog.timeout)?).await;
+            let deadline = deadline(2 * catalog.timeout)?;
+            drop(publish(&self.store, &state, Followers::Undisturbed, deadline).await);
 
             // S19: the other clients must not rely on their skip either.
             apply::publish(&catalog, &plan).await?;

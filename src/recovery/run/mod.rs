@@ -247,7 +247,11 @@ impl<I: Input> Recovery<I> {
         }
 
         // S5: sequences may have stopped on the caller's handle.
-        self.catalog.store = self.catalog.store.fresh();
+        let mut locations = self.catalog.store.locations().options();
+        if self.options.all_watermarks {
+            locations = locations.with_presumed_copies();
+        }
+        self.catalog.store = self.catalog.store.with_watermarks(locations);
         self.catalog.notice_error = Arc::default();
         self.margins = Margins::default();
         self.candidates.clear();

@@ -26,6 +26,7 @@ mod tables;
 mod topology;
 mod watermarks;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -408,6 +409,10 @@ impl Store for CqlStore {
 
     fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
         Some(Box::pin(self.read_nodes(previous, deadline)))
+    }
+
+    fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+        Some(Box::pin(self.discovery.host_ids(deadline)))
     }
 
     fn replicas(&self) -> Option<&dyn Replicas> {

@@ -29,6 +29,15 @@ pub(super) struct Tables {
     pub(super) watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
 }
 
+/// How far `lseq init` has got in creating the tables.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+pub(super) enum Schema {
+    Dropped,
+    HasRows,
+    HasWatermarks,
+    Complete,
+}
+
 pub(super) struct State {
     pub(super) tables: [Tables; 3],
     /// The start time of each node that is up.
@@ -38,6 +47,12 @@ pub(super) struct State {
     /// Makes the next reservation reach only the slowest node.
     pub(super) loses_next_swap: bool,
     pub(super) instance: Uuid,
+    pub(super) host_ids: [Uuid; 3],
+    /// If unset, new clients keep all evidence in the first section of their host.
+    pub(super) reports_host_ids: bool,
+    pub(super) schema: Schema,
+    /// While the watermarks are being truncated, the writes that will survive that.
+    pub(super) survivors: Option<Tables>,
     pub(super) round_trip: Duration,
     pub(super) reads_from_all: u32,
     pub(super) serial_reads: u32,
@@ -134,6 +149,10 @@ impl Cluster {
             slowest: None,
             loses_next_swap: false,
             instance: Uuid::from_u128(1),
+            host_ids: [1, 2, 3].map(Uuid::from_u128),
+            reports_host_ids: true,
+            schema: Schema::Complete,
+            survivors: None,
             round_trip: Duration::from_millis(5),
             reads_from_all: 0,
             serial_reads: 0,
@@ -146,6 +165,11 @@ impl Cluster {
         }
     }
 
+    /// Returns an empty cluster whose clocks agree with those of this one.
+    pub(super) fn neighbor(&self) -> Self {
+        Self { epoch: self.epoch, ..Self::new() }
+    }
+
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
     }
@@ -154,12 +178,20 @@ impl Cluster {
         1000 + self.epoch.elapsed().as_secs().cast_signed()
     }
 
+    fn require(&self, schema: Schema) -> StoreResult<()> {
+        if self.state().schema < schema {
+            return Err(StoreError::new(StoreErrorKind::Refused, "a table does not exist"));
+        }
+        Ok(())
+    }
+
     async fn request(&self, level: Level, deadline: Instant) -> StoreResult<Request<'_>> {
         let round_trip = self.state().round_trip;
         if timeout_at(deadline, sleep(round_trip)).await.is_err() {
             return Err(StoreError::new(StoreErrorKind::Unknown, "no response"));
         }
 
+        self.require(Schema::HasRows)?;
         let mut state = self.state();
         state.reads_from_all += u32::from(level == Level::All);
 
@@ -184,6 +216,15 @@ impl Interceptor for Cluster {
         Box::pin(async { Ok(StoreIdentity::new("cluster", self.state().instance)) })
     }
 
+    async fn check(&self, _: Instant) -> StoreResult<()> {
+        self.require(Schema::Complete)
+    }
+
+    fn host_ids(&self) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+        let State { host_ids, reports_host_ids, .. } = *self.state();
+        reports_host_ids.then(|| Box::pin(async move { Ok(host_ids.into()) }) as _)
+    }
+
     fn notices(&self) -> Option<&dyn Notices> {
         Some(&self.notices)
     }
@@ -201,7 +242,7 @@ impl Interceptor for Cluster {
             let status =
                 |started| NodeStatus::new(started, self.now(), NodeStatus::DEFAULT_SYNC_PERIOD);
             let statuses = self.state().started.map(|started| started.map(status));
-            let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
+            let all = self.state().host_ids.into_iter().zip(statuses).collect();
             Nodes { replicas: 3, all, ..Nodes::default() }
         }))
     }
@@ -364,6 +405,7 @@ impl WatermarkStore for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
+            self.require(Schema::HasWatermarks)?;
             Ok(self.request(Level::Quorum, deadline).await?.watermarks(scope, name, Vec::new()))
         })
     }
@@ -376,7 +418,12 @@ impl WatermarkStore for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
+            self.require(Schema::HasWatermarks)?;
             self.request(Level::Quorum, deadline).await?.watermarks(scope, name, vec![watermark]);
+            if let Some(survivors) = &mut self.state().survivors {
+                let key = (scope.to_owned(), name.clone());
+                watermark.merge_into(survivors.watermarks.entry(key).or_default());
+            }
             Ok(())
         })
     }

@@ -1,9 +1,11 @@
-//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S40).
+//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S41).
 
 mod cluster;
+mod copies;
 mod lagging;
 mod one_down;
 mod opening;
+mod operator;
 mod restores;
 mod simulation;
 

@@ -1,10 +1,10 @@
 //! What does and what does not stop every sequence (S39).
 
-use lamport_seq::StopCause;
+use lamport_seq::{Advance, StopCause};
 use test_support::{assert_contains, assert_matches, stop_cause};
 use tokio::time::timeout;
-use uuid::Uuid;
 
+use super::operator::Table;
 use super::*;
 
 async fn assert_stopped_for_restore(cluster: &Cluster, name: &str) {
@@ -19,11 +19,6 @@ async fn restore_behind_host(cluster: &Cluster, witness: &str) -> MemoryStore {
     alloc(cluster.connect_from(&host), witness).await.unwrap();
     cluster.restore(&snapshot);
     host
-}
-
-async fn restart_all(cluster: &Cluster) {
-    cluster.state().started = [None; 3];
-    cluster.start_nodes().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -149,7 +144,7 @@ async fn s39_a_loss_beyond_the_skip_stops_every_sequence() {
     drop(orders);
 
     cluster.restore(&snapshot);
-    restart_all(&cluster).await;
+    cluster.restart_all().await;
     alloc(cluster.connect_from(&host), "orders").await.unwrap_err();
     assert_stopped_for_restore(&cluster, "refunds").await;
 }
@@ -158,7 +153,7 @@ async fn s39_a_loss_beyond_the_skip_stops_every_sequence() {
 async fn s39_a_crash_stops_only_the_sequence_that_cannot_skip() {
     let cluster = Cluster::start().await;
     let host = restore_behind_host(&cluster, "pins").await;
-    restart_all(&cluster).await;
+    cluster.restart_all().await;
 
     assert_eq!(cluster.alloc("orders").await.unwrap(), 1_000_002);
     assert_eq!(
@@ -196,11 +191,11 @@ async fn s39_the_evidence_of_another_store_stops_nothing() {
     alloc(cluster.connect_from(&host), "pins").await.unwrap();
     reserve(&orders).await.unwrap();
 
-    cluster.restore(&Tables::default());
-    cluster.state().instance = Uuid::from_u128(2);
+    cluster.recreate_tables(|| 40 * SECOND).await;
     cluster.initialize().await;
     sleep(MINUTE).await;
     assert_eq!(alloc(cluster.connect_from(&host), "pins").await.unwrap(), 2);
+    assert_eq!(cluster.alloc("orders").await.unwrap(), 2);
     assert_eq!(cluster.alloc("refunds").await.unwrap(), -2);
 }
 
@@ -256,4 +251,92 @@ async fn s39_a_second_witness_does_not_stop_the_recovered_sequences_again() {
     assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
     assert!(reserve(&orders).await.unwrap() > 2);
     assert_matches!(reserve(&refunds).await, Err(Error::Stopped(_)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_does_not_write_its_watermark_into_a_table_that_is_being_emptied() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+
+    for table in Table::ALL {
+        cluster.truncate(table, 10 * SECOND).await;
+    }
+    cluster.load_all(&snapshot);
+    sleep(10 * SECOND).await;
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_keeps_the_proof_until_new_tables_are_filled() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+
+    cluster.recreate_tables(|| SECOND).await;
+    sleep(MINUTE).await;
+    cluster.load_all(&snapshot);
+    sleep(10 * SECOND).await;
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_carries_no_stop_into_the_next_keyspace() {
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
+    let server = Client::from_handle(cluster.connect_from(&host)).await.unwrap();
+    let pins = server.sequence("pins").await.unwrap();
+    cluster.restart_all().await;
+    sleep(MINUTE).await;
+    assert_eq!(stop_cause(reserve(&pins).await), StopCause::AwaitingRecovery);
+
+    // The server also tries to skip while the tables are incomplete.
+    tokio::join!(cluster.restart_all(), cluster.recreate_tables(|| 10 * SECOND));
+    cluster.initialize().await;
+    Catalog::new(&cluster.connect()).request_evidence("pins").await.unwrap();
+    sleep(MINUTE).await;
+    assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_host_that_has_missed_the_recovery_stops_only_its_own_sequence() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let host = MemoryStore::new();
+    let trial = cluster.create_many(1).await.remove(0);
+    alloc(cluster.connect_from(&host), &trial).await.unwrap();
+
+    cluster.restore(&snapshot);
+    cluster.recover(RecoveryOptions::default().complete(false).margin(1000)).await.unwrap();
+    cluster.create_many(1).await;
+    assert_matches!(alloc(cluster.connect_from(&host), &trial).await, Err(Error::Stopped(_)));
+    assert!(cluster.alloc("orders").await.unwrap() > 1000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_lost_advance_proves_a_restore_only_if_it_had_reached_the_disks() {
+    let cluster = Cluster::start().await;
+    let (_server, orders) = cluster.serve("orders").await;
+    let host = MemoryStore::new();
+    let advance = async |above| {
+        Catalog::new(&cluster.connect_from(&host)).advance("orders", Advance::above(above)).await
+    };
+
+    let on_disk = cluster.snapshot(0);
+    timeout(5 * SECOND, advance(9_000_000)).await.unwrap_err();
+    cluster.restore(&on_disk);
+    cluster.restart_all().await;
+    advance(9_000_000).await.unwrap();
+    sleep(MINUTE).await;
+    assert!(reserve(&orders).await.unwrap() > 9_000_000);
+    assert!(cluster.alloc("refunds").await.unwrap() < -1_000_000);
+
+    let backup = cluster.snapshot(0);
+    let catalog = Catalog::new(&cluster.connect_from(&host));
+    catalog.advance("refunds", Advance::above(-9_000_000)).await.unwrap();
+    cluster.restore(&backup);
+    alloc(cluster.connect_from(&host), "refunds").await.unwrap_err();
+    assert_stopped_for_restore(&cluster, "orders").await;
 }

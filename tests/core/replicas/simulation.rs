@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::lagging::keep_last_commits;
+use super::operator::Table;
 use super::*;
 
 #[derive(Clone, Copy, Debug)]
@@ -15,12 +16,17 @@ enum Incident {
     LaggingRows,
     /// All replicas lack writes to the rows, which later return.
     LateRebuild,
+    /// The tables are emptied and filled one at a time.
     Restore,
+    /// The keyspace is dropped and initialized again, beside the server of the old one.
+    NewKeyspace,
 }
 
 struct Run {
     cluster: Cluster,
-    /// The only sequence that the server uses.
+    /// The servers of all keyspaces so far.
+    servers: Vec<Client>,
+    /// The only sequence that the latest server uses.
     orders: Sequence,
     rng: fastrand::Rng,
     issued: BTreeSet<(&'static str, i64)>,
@@ -58,6 +64,28 @@ impl Run {
         self.cluster.start_nodes().await;
     }
 
+    fn pause(&mut self) -> Duration {
+        Duration::from_millis(self.rng.u64(..6000))
+    }
+
+    async fn restore(&mut self, backup: &Tables) {
+        let mut tables = Table::ALL;
+        self.rng.shuffle(&mut tables);
+        for table in tables {
+            let duration = self.pause();
+            self.cluster.truncate(table, duration).await;
+        }
+
+        self.rng.shuffle(&mut tables);
+        for table in tables {
+            sleep(self.pause()).await;
+            self.cluster.load(table, backup);
+            if self.rng.bool() {
+                reserve(&self.orders).await.unwrap_err();
+            }
+        }
+    }
+
     async fn meet(&mut self, incident: Incident) {
         let cluster = self.cluster.clone();
         let intact = self.rng.usize(..3);
@@ -91,10 +119,20 @@ impl Run {
                 cluster.damage_all(|tables| tables.timestamps.clone_from(&new.timestamps));
             }
             Incident::Restore => {
-                cluster.restore(&old);
-                sleep(self.rng.u32(6..20) * SECOND).await;
+                self.restore(&old).await;
+                sleep(self.rng.u32(8..20) * SECOND).await;
                 self.take().await;
-                cluster.recover(RecoveryOptions::default().margin(1000)).await.unwrap();
+                // The server of an earlier keyspace has published its own watermarks too.
+                let options = RecoveryOptions::default().own_watermarks(self.servers.len() > 1);
+                cluster.recover(options.margin(1000)).await.unwrap();
+            }
+            Incident::NewKeyspace => {
+                cluster.recreate_tables(|| self.pause()).await;
+                cluster.initialize().await;
+                let (server, orders) = cluster.serve("orders").await;
+                self.servers.push(server);
+                self.orders = orders;
+                self.issued.clear();
             }
         }
 
@@ -106,15 +144,16 @@ impl Run {
 
 #[expect(clippy::print_stdout, reason = "a failure shows the seed and its incidents")]
 async fn simulate(seeds: std::ops::Range<u64>) {
-    use Incident::{LaggingRows, LateRebuild, PartialRows, Replacement, Restore};
+    use Incident::{LaggingRows, LateRebuild, NewKeyspace, PartialRows, Replacement, Restore};
 
     for seed in seeds {
         let cluster = Cluster::start().await;
-        let (_server, orders) = cluster.serve("orders").await;
-        let mut run =
-            Run { cluster, orders, rng: fastrand::Rng::with_seed(seed), issued: BTreeSet::new() };
+        let (server, orders) = cluster.serve("orders").await;
+        let rng = fastrand::Rng::with_seed(seed);
+        let mut run = Run { cluster, servers: vec![server], orders, rng, issued: BTreeSet::new() };
 
         let mut incidents = [Replacement, PartialRows, LaggingRows, LateRebuild, Restore].repeat(2);
+        incidents.push(NewKeyspace);
         run.rng.shuffle(&mut incidents);
         for incident in incidents {
             println!("seed {seed}: {incident:?}");

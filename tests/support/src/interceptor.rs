@@ -1,5 +1,6 @@
 //! A wrapper that overrides some operations of a [`Store`] and forwards the rest.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
@@ -78,6 +79,11 @@ macro_rules! operations {
                 self.inner().identity(deadline)
             }
 
+            /// Intercepts `Store::host_ids`.
+            fn host_ids(&self) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+                None
+            }
+
             /// Intercepts `Store::nodes`.
             fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
                 None
@@ -150,6 +156,10 @@ macro_rules! operations {
 
             fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
                 self.0.identity(deadline)
+            }
+
+            fn host_ids(&self, _: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+                self.0.host_ids()
             }
 
             fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {

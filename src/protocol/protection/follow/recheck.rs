@@ -12,8 +12,7 @@ use tokio::time::Instant;
 use super::check::CHECK_TIMEOUT;
 use crate::error::{Error, StopCause};
 use crate::handle::StoreHandle;
-use crate::protocol::protection::publish::publish_sequence;
-use crate::protocol::{IfDown, Protocol, Retry, Verify, stop_all_if_restored};
+use crate::protocol::{Followers, IfDown, Protocol, Retry, Verify, publish};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::values::SequenceName;
@@ -22,9 +21,10 @@ use crate::values::SequenceName;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How many sequences are checked per round, so that they do not delay notices.
 const BATCH: usize = 8;
-/// The time for stopping every sequence after a restore (S39). Each attempt must first prove the
-/// restore and list the sequences, so a short limit would leave a slow cluster no time for the stops.
-const STOP_ALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time for publishing a loss, of which half is for stopping every sequence after a restore
+/// (S39). Each attempt must first prove the restore and list the sequences, so a short limit would
+/// leave a slow cluster no time for the stops.
+const STOP_ALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
 pub(super) struct Recheck {
@@ -46,7 +46,8 @@ impl Recheck {
         if let Some(witness) =
             restore.and_then(|restore| Some(restore.witness.as_ref()?.state.clone()))
         {
-            stop_all_if_restored(store, &witness, Instant::now() + STOP_ALL_TIMEOUT).await;
+            let deadline = Instant::now() + STOP_ALL_TIMEOUT;
+            drop(publish(store, &witness, Followers::Undisturbed, deadline).await);
         }
 
         let batch = self.queue.drain(..self.queue.len().min(BATCH));
@@ -80,15 +81,11 @@ async fn recheck(store: &StoreHandle, name: SequenceName, entropy: Arc<dyn Entro
     let protocol = Protocol::new(store, &name, rng, Verify::Always);
     let deadline = Instant::now() + CHECK_TIMEOUT;
 
-    let checked = protocol.resume_if_usable(&cause, deadline).await;
-    if !cause.is_loss() || protocol.state.is_superseded() {
-        return;
-    }
-
-    stop_all_if_restored(store, &protocol.state, Instant::now() + STOP_ALL_TIMEOUT).await;
-    if checked.is_ok() {
+    drop(protocol.resume_if_usable(&cause, deadline).await);
+    if cause.is_loss() && !protocol.state.is_superseded() {
         // A restore may have erased the evidence since it was published (S19).
-        drop(publish_sequence(store, &protocol.state, Instant::now() + CHECK_TIMEOUT).await);
+        let deadline = Instant::now() + STOP_ALL_TIMEOUT;
+        drop(publish(store, &protocol.state, Followers::Notified, deadline).await);
     }
 }
 

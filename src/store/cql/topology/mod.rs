@@ -97,6 +97,26 @@ impl Discovery {
         }
     }
 
+    /// Returns host IDs that identify the cluster. Any of them do, so a request is needed only if
+    /// the driver has invented its own.
+    pub(super) async fn host_ids(
+        self: &Arc<Self>,
+        deadline: Instant,
+    ) -> Result<BTreeSet<Uuid>, StoreError> {
+        let driver = self.executor().session.get_cluster_state();
+        let nodes = driver.get_nodes_info();
+        if !nodes.iter().any(|node| is_placeholder(node)) {
+            return Ok(nodes.iter().map(|node| node.host_id).collect());
+        }
+
+        match self.topology(deadline).await {
+            Ok(topology) => Ok(topology.holders.all.keys().copied().collect()),
+            Err(error) if error.is_transient() => Err(error),
+            // The client then uses all of its host's evidence.
+            Err(_) => Ok(BTreeSet::new()),
+        }
+    }
+
     /// Returns the latest topology, or reads a new one if it may have changed.
     pub(super) async fn topology(
         self: &Arc<Self>,

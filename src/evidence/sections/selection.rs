@@ -1,0 +1,178 @@
+//! Decides which sections of a host directory a client reads, and which one it writes (S41).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use uuid::Uuid;
+
+use super::index::{Index, Section, SectionId};
+use crate::evidence::{Kind, WatermarkKind, name_of};
+use crate::runtime::boxed;
+use crate::runtime::concurrent::try_join_all;
+use crate::store::{StoreError, WatermarkStore};
+
+/// Which sections are left unread, among those whose nodes the store has never recorded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::evidence) enum IgnoredCopies {
+    /// Those that were restored from this store, or have its table ID.
+    #[default]
+    Presumed,
+    /// Only those that the host has seen to be restored from this store.
+    Proven,
+}
+
+/// The sections that apply to one cluster.
+#[derive(Debug)]
+pub(super) struct Selection {
+    /// The section that receives new evidence.
+    pub(super) own: SectionId,
+    /// The sections to read, including `own`.
+    pub(super) read: BTreeSet<SectionId>,
+    /// Whether the cluster of the first section is known. Until then, any cluster may take it.
+    pub(super) is_first_assigned: bool,
+    /// What the index says about `own`.
+    listed: Section,
+    /// What it must say before evidence is written there.
+    current: Section,
+}
+
+/// The inputs of a [`Selection`].
+pub(super) struct Selector<'a> {
+    pub(super) index: Index<'a>,
+    /// The store's own table of watermarks.
+    pub(super) table: Option<&'a dyn WatermarkStore>,
+    /// The cluster as the client sees it now.
+    pub(super) cluster: Section,
+    pub(super) ignored: IgnoredCopies,
+}
+
+impl Selector<'_> {
+    /// Selects the sections without changing the directory.
+    #[boxed]
+    pub(super) async fn for_reading(&self) -> Result<Selection, StoreError> {
+        let mut listed = self.index.read().await?;
+        let mut sections = listed.clone();
+
+        // Releases up to 0.1.8 write to the first section without updating the index.
+        let first = sections.entry(SectionId::FIRST).or_default();
+        if !self.is_own(first) {
+            let instances = &first.instances | &self.cluster.instances;
+            let recorded = self.index.node_records(SectionId::FIRST, &instances).await?;
+            first.nodes.extend(recorded.nodes);
+            first.instances.extend(recorded.instances);
+        }
+        let is_first_assigned = !first.nodes.is_empty();
+
+        let (own, others): (BTreeMap<_, _>, _) =
+            sections.into_iter().partition(|(_, section)| self.is_own(section));
+        let own_id = match (own.keys().next(), self.cluster.nodes.first()) {
+            (Some(id), _) => *id,
+            (None, Some(node)) if is_first_assigned => SectionId(*node),
+            (None, _) => SectionId::FIRST,
+        };
+
+        let mut selection = Selection {
+            own: own_id,
+            read: own.keys().copied().chain([own_id]).collect(),
+            is_first_assigned,
+            listed: listed.remove(&own_id).unwrap_or_default(),
+            current: self.cluster.clone(),
+        };
+        self.add_others(&mut selection, others).await?;
+        Ok(selection)
+    }
+
+    /// Selects the sections, and describes the client's own in the index. Evidence that was written
+    /// before that could not be attributed to a cluster.
+    #[boxed]
+    pub(super) async fn for_writing(&self) -> Result<Selection, StoreError> {
+        let mut selection = self.for_reading().await?;
+        let Some(node) = self.cluster.nodes.first() else { return Ok(selection) };
+        if !selection.is_first_assigned {
+            self.index.assign_first(*node).await?;
+            selection = self.for_reading().await?;
+        }
+
+        self.index.extend(selection.own, &selection.listed, &selection.current).await?;
+        Ok(selection)
+    }
+
+    fn is_own(&self, section: &Section) -> bool {
+        !section.nodes.is_disjoint(&self.cluster.nodes)
+    }
+
+    /// Adds the sections of `others` to those that are read, except for copies of this store.
+    async fn add_others(
+        &self,
+        selection: &mut Selection,
+        others: BTreeMap<SectionId, Section>,
+    ) -> Result<(), StoreError> {
+        // A store that has recorded the nodes of another cluster was restored from that one.
+        let mut sources = BTreeSet::new();
+        let mut unrecorded = Vec::new();
+        for (id, section) in others {
+            if self.store_records(&section).await? {
+                selection.read.insert(id);
+                sources.extend(section.instances);
+            } else {
+                unrecorded.push((id, section));
+            }
+        }
+        selection.current.origins.extend(&sources);
+
+        let own_instances = &selection.listed.instances | &self.cluster.instances;
+        let related = &own_instances | &sources;
+        for (id, section) in unrecorded {
+            // The lack of a record means nothing in a store whose clients record no nodes.
+            let is_copy = self.shares_data(&section, &related)
+                && (!sources.is_empty()
+                    || self.records_nodes(selection.own, &own_instances).await?);
+            if !is_copy || section.is_shared {
+                selection.read.insert(id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the store of `section` has the data of one of `instances`. If not, it may be
+    /// a lost store that this one replaces, whose evidence a recovery needs.
+    fn shares_data(&self, section: &Section, instances: &BTreeSet<Uuid>) -> bool {
+        let has_same_table = !section.instances.is_disjoint(instances);
+        !section.origins.is_disjoint(instances)
+            || (has_same_table && self.ignored == IgnoredCopies::Presumed)
+    }
+
+    /// Returns whether the clients of this cluster record its nodes (S24). The host still shows
+    /// that while the store's tables are being restored.
+    async fn records_nodes(
+        &self,
+        own: SectionId,
+        instances: &BTreeSet<Uuid>,
+    ) -> Result<bool, StoreError> {
+        let on_host = self.index.node_records(own, instances).await?;
+        Ok(self.is_own(&on_host) || self.store_records(&self.cluster).await?)
+    }
+
+    /// Returns whether the store's own journal has the start time of a node of `section`.
+    #[boxed]
+    async fn store_records(&self, section: &Section) -> Result<bool, StoreError> {
+        let Some(table) = self.table else { return Ok(false) };
+        let Index { store, deadline, .. } = self.index;
+        let names: Vec<_> = section.nodes.iter().copied().map(name_of).collect();
+
+        for &instance in section.instances.union(&section.origins) {
+            let store = store.with_instance(instance);
+            let Some(scope) = Kind::Node.scope(WatermarkKind::Store, &store) else { continue };
+
+            // A listing would scan the whole table, on every node.
+            let reads = names.iter().map(|name| table.read_watermarks(&scope, name, deadline));
+            match try_join_all(reads).await {
+                Ok(found) if found.iter().all(Vec::is_empty) => {}
+                Ok(_) => return Ok(true),
+                Err(error) if error.is_transient() => return Err(error),
+                // The table is optional, and a store without it has recorded nothing.
+                Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+}
