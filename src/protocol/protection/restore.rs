@@ -256,10 +256,12 @@ impl Survey {
         let is_ahead = |seen: &DurableWatermark| seen.contradicts(row.as_ref());
 
         // A server of an earlier keyspace may have published watermarks that do not apply here.
+        // Whatever this client would publish applies, even if its link to these tables was erased.
         let instances = state.watermarks.instances();
+        let known = || evidence.iter().map(|seen| seen.row).chain(state.row()).chain(row);
         let applies = |seen: &DurableWatermark| {
             instances.as_ref().is_none_or(|instances| instances.related.contains(&seen.instance))
-                || row.is_some_and(|row| row.created == seen.row.created)
+                || known().any(|row| row.created == seen.row.created)
         };
         stored.retain(applies);
         let own: Vec<_> = found.iter().copied().filter(applies).collect();
@@ -272,10 +274,15 @@ impl Survey {
         let from_hosts =
             evidence.iter().filter(|seen| level.is_some_and(|row| row.created == seen.row.created));
 
+        // A client that has outlived its tables may publish the same row under their ID.
+        let is_missing = |seen: &DurableWatermark| {
+            let mut same_tables = own.iter().filter(|kept| kept.instance == seen.instance);
+            same_tables.all(|kept| seen.contradicts(Some(&kept.row)))
+        };
         let erased = (stored.iter().chain(from_hosts).copied())
             // Without a node, the watermark is that of a creation, which a crash can undo.
             .filter(|seen| is_ahead(seen) && !seen.row.timestamp.node.is_nil())
-            .filter(|seen| own.iter().all(|kept| seen.contradicts(Some(&kept.row))))
+            .filter(is_missing)
             .max_by_key(DurableWatermark::position);
 
         // Remember the result, because the loss is published even if it is not yet proven.

@@ -119,7 +119,7 @@ impl Run {
                 cluster.damage_all(|tables| tables.timestamps.clone_from(&new.timestamps));
             }
             Incident::Restore => {
-                self.restore(&old).await;
+                self.restore(&backdated(old.clone())).await;
                 sleep(self.rng.u32(8..20) * SECOND).await;
                 self.take().await;
                 // The server of an earlier keyspace has published its own watermarks too.
@@ -140,6 +140,19 @@ impl Run {
         cluster.state().slowest = None;
         self.take_without_errors().await;
     }
+}
+
+/// Moves the recoveries in a backup into the past. The journal uses the real clock, so they could
+/// otherwise be later than the stops that follow them in simulated time.
+fn backdated(mut backup: Tables) -> Tables {
+    // An entry's value is twice its time in seconds.
+    const HOUR: i64 = 2 * 3600;
+
+    let margins = backup.watermarks.iter_mut().filter(|((scope, _), _)| scope == "journal/margins");
+    for entry in margins.flat_map(|(_, entries)| entries) {
+        entry.row.timestamp.value -= HOUR;
+    }
+    backup
 }
 
 #[expect(clippy::print_stdout, reason = "a failure shows the seed and its incidents")]
@@ -165,6 +178,13 @@ async fn simulate(seeds: std::ops::Range<u64>) {
 #[tokio::test(start_paused = true)]
 async fn no_incident_repeats_an_id_or_leaves_a_stop() {
     simulate(0..4).await;
+}
+
+/// In these runs, that server resumes in the new keyspace, and publishes during its restore.
+#[tokio::test(start_paused = true)]
+async fn s39_the_server_of_an_earlier_keyspace_hides_no_restore() {
+    simulate(9..10).await;
+    simulate(45..46).await;
 }
 
 #[tokio::test(start_paused = true)]
