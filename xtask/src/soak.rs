@@ -290,9 +290,9 @@ impl Soak {
         let profile = if self.release { "release" } else { cargo::OPTIMIZED };
         let program = self.binary.clone().map_or_else(|| cargo::build_lseq(profile), Ok)?;
         let lseq = Lseq::new(program, spec, self.dir.join("state"));
-        let reserves = self.reserving() > 0;
+        let has_id_clients = self.reserving() > 0;
         let holds = self.leases > 0;
-        let sequences = if reserves { self.sequences } else { 0 };
+        let sequences = if has_id_clients { self.sequences } else { 0 };
         lseq.prepare(sequences)?;
         if holds {
             leases::prepare(self, spec)?;
@@ -300,11 +300,12 @@ impl Soak {
         // A reused cluster may already contain the sequences.
         let before = ids::reserved(spec)?;
         let settings = cluster::verified_settings(spec)?;
-        let written = if reserves { lseq::VALUES } else { leases::RENEWALS };
+        let written = if has_id_clients { lseq::VALUES } else { leases::RENEWALS };
         let run_log = self.run_with_faults(spec, lseq.clone(), written)?;
 
         let reserved = ids::reserved(spec)?.saturating_sub(before);
-        let ids = reserves.then(|| IdResults::read(self, &lseq, reserved, &run_log)).transpose()?;
+        let ids =
+            has_id_clients.then(|| IdResults::read(self, &lseq, reserved, &run_log)).transpose()?;
         let leases = holds.then(|| LeaseResults::read(self, spec, &run_log)).transpose()?;
         let command = self.command_line(spec);
         let nemesis = self.nemesis.clone();

@@ -90,7 +90,7 @@ async fn act_on(
     let Ok(mut restore) = timeout_at(deadline, handle.restore().lock()).await else { return };
 
     let stopped = match finding {
-        Finding::Restored(loss) => stop_others(handle, &mut restore, state, loss, deadline).await,
+        Finding::Restored(loss) => stop_others(handle, &mut restore, state, &loss, deadline).await,
         Finding::NotRestored => dismiss(handle, &mut restore, state, deadline).await,
         Finding::Undecided => Ok(()),
     };
@@ -111,7 +111,7 @@ async fn stop_others(
     handle: &StoreHandle,
     restore: &mut Restore,
     state: &Arc<SequenceState>,
-    loss: Loss,
+    loss: &Loss,
     deadline: Instant,
 ) -> Result<(), StoreError> {
     let sequence = &state.sequence;

@@ -97,8 +97,8 @@ async fn simulate(seeds: std::ops::Range<u64>) {
         let mut issued = BTreeSet::new();
         let mut use_production = async || {
             for name in NAMES {
-                let served = reserve(&server.sequence(name).await.unwrap()).await;
-                for id in [served, production.alloc_from(&host, name).await] {
+                let from_server = reserve(&server.sequence(name).await.unwrap()).await;
+                for id in [from_server, production.alloc_from(&host, name).await] {
                     assert!(issued.insert((name, id.unwrap())));
                 }
             }
