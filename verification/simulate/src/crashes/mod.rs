@@ -4,7 +4,8 @@
 //! checks that:
 //!
 //! - no ID is issued twice;
-//! - every server can reserve from every sequence after the faults end, unless it cannot skip;
+//! - every server can reserve from every sequence after the faults end, unless it cannot skip or
+//!   three power losses have undone two skips;
 //! - no sequence skips ahead, unless the cluster can lose writes and there is no watermark store;
 //! - a sequence that was dropped before a crash issues no further ID, and no recovery moves it.
 
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::simulation::{finish, in_virtual_time, is_from_recovery};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::NodeStatus;
+use lamport_seq::store::{NodeStatus, Row};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::{Chance, SimulatedStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName};
@@ -47,6 +48,9 @@ const BULK: &str = "imports";
 const STEADY: &str = "events";
 /// Is created, dropped and revived during the faults, if the store declares skipping.
 const REVIVED: &str = "drafts";
+
+/// The number of IDs that a skip leaves out.
+const MARGIN: u64 = 1_000_000;
 
 /// The cluster's settings and the faults that it suffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,6 +196,25 @@ impl Scenario {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether three power losses have left a row a whole margin behind a lost skip. Clients
+    /// cannot tell that from a restore (S25), so the guarantee allows all sequences to stop.
+    fn has_lost_two_skips(&self) -> bool {
+        let happened = self.store.happened();
+        let power_losses: u64 =
+            ["power loss", "two nodes lost power"].iter().filter_map(|it| happened.get(it)).sum();
+
+        // Every sequence starts near zero, whatever its direction.
+        let ids =
+            |row: &Row| (row.timestamp.value / row.definition().increment_by()).unsigned_abs();
+        let is_margin_behind = |name: &&str| {
+            let name = SequenceName::new(*name).expect("the name is valid");
+            let Some(current) = self.store.servers().current(&name) else { return false };
+            let past = self.store.past(&name);
+            past.iter().any(|row| is_from_recovery(row) && ids(row) >= ids(&current) + MARGIN)
+        };
+        power_losses >= 3 && self.sequences().iter().any(is_margin_behind)
     }
 
     /// Looks for the writes of automatic recoveries in the history of each row.

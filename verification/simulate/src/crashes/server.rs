@@ -145,6 +145,11 @@ impl Caller<'_> {
                 {
                     return self.scenario.count("key without a watermark");
                 }
+                Err(Error::Stopped(_))
+                    if healed.elapsed() > RECOVERY_TIME && self.scenario.has_lost_two_skips() =>
+                {
+                    return self.scenario.count("two skips lost");
+                }
                 Err(error) if healed.elapsed() > RECOVERY_TIME => {
                     return monitor.report(format!("{} did not recover: {error}", self.name));
                 }
