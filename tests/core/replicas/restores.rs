@@ -292,12 +292,21 @@ async fn s39_a_server_carries_no_stop_into_the_next_keyspace() {
     sleep(MINUTE).await;
     assert_eq!(stop_cause(reserve(&pins).await), StopCause::AwaitingRecovery);
 
-    // The server also tries to skip while the tables are incomplete.
-    tokio::join!(cluster.restart_all(), cluster.recreate_tables(|| 10 * SECOND));
+    cluster.recreate_tables(|| SECOND).await;
     cluster.initialize().await;
     Catalog::new(&cluster.connect()).request_evidence("pins").await.unwrap();
     sleep(MINUTE).await;
     assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_skip_that_meets_incomplete_tables_stops_nothing() {
+    let cluster = Cluster::start().await;
+    let _server = cluster.serve("orders").await;
+
+    tokio::join!(cluster.restart_all(), cluster.recreate_tables(|| 10 * SECOND));
+    cluster.initialize().await;
+    assert_eq!(cluster.alloc("orders").await.unwrap(), 2);
 }
 
 #[tokio::test(start_paused = true)]
