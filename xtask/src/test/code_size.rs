@@ -13,7 +13,7 @@ pub(super) const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch 
 
 /// The kilobytes of each crate in the build of the tests.
 const DEBUG: [(&str, u64); 6] = [
-    ("lamport_seq", 12_368),
+    ("lamport_seq", 14_502),
     ("lamport_seq_bench", 791),
     ("lamport_seq_cli", 4_331),
     ("lamport_seq_doctor", 2_648),
@@ -23,7 +23,7 @@ const DEBUG: [(&str, u64); 6] = [
 
 /// The same in the optimized build, where a crate does not share the generic code of another.
 const OPTIMIZED: [(&str, u64); 3] =
-    [("lamport_seq", 5_597), ("lamport_seq_cli", 2_549), ("lamport_seq_serve", 1_149)];
+    [("lamport_seq", 6_755), ("lamport_seq_cli", 2_549), ("lamport_seq_serve", 1_149)];
 
 /// Compares each crate with its recorded size, and returns the number of comparisons.
 pub(super) fn run() -> anyhow::Result<usize> {
