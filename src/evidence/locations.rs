@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::Instances;
 use super::declaration::{Access, Declaration, Declared};
+use super::journal::StoredNodes;
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
@@ -57,6 +58,7 @@ pub(crate) struct Locations {
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
     pub(super) server_in_use: Mutex<ServerInUse>,
+    pub(super) stored_nodes: Mutex<StoredNodes>,
     /// Replaces the store's declaration, for the operator who is changing it (S34).
     pub(super) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
@@ -84,6 +86,7 @@ impl Locations {
             identity: Mutex::default(),
             declared: Mutex::default(),
             server_in_use: Mutex::default(),
+            stored_nodes: Mutex::default(),
             last_raised: Mutex::default(),
             scheduled: Mutex::default(),
         }

@@ -12,6 +12,7 @@
 
 mod declaration;
 mod entry;
+mod nodes;
 mod urls;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use uuid::Uuid;
 pub(crate) use self::declaration::{Choice, DeclarationEntry, Declarations};
 pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
+pub(super) use self::nodes::StoredNodes;
 pub(super) use self::urls::UrlRecord;
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
@@ -161,7 +163,7 @@ impl<'a> Journal<'a> {
         ids: impl Iterator<Item = &Uuid> + Send,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
         let reads = ids.map(|id| async move {
-            let entry = self.read(Kind::Node, &name_of(*id)).await?;
+            let entry = self.read_node(*id).await?;
             Ok::<_, StoreError>(entry.map(|entry| (*id, entry.to_node())))
         });
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())

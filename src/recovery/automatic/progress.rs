@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::Automatic;
 use crate::error::Error;
-use crate::evidence::{Entry, Kind, Losses, name_of};
+use crate::evidence::{Entry, Kind, Losses};
 use crate::runtime::concurrent::try_join_all;
 use crate::store::NodeStatus;
 use crate::values::SequenceName;
@@ -53,8 +53,7 @@ impl Automatic {
         let new: Vec<_> = entries.filter(|(id, entry)| saved.get(id) != Some(entry)).collect();
 
         let writes = new.iter().map(|&(id, entry)| async move {
-            let name = &name_of(id);
-            self.catalog().with_journal(|journal| journal.write(Kind::Node, name, entry)).await
+            self.catalog().with_journal(|journal| journal.write_node(id, entry)).await
         });
         try_join_all(writes).await?;
         saved.extend(new);

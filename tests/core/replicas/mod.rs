@@ -3,6 +3,7 @@
 mod cluster;
 mod copies;
 mod lagging;
+mod node_records;
 mod one_down;
 mod opening;
 mod operator;

@@ -1,0 +1,48 @@
+//! Reads and writes the record of a node's start time (S24).
+//!
+//! Every new process reads the records of all nodes, and then records the nodes itself. Remembering
+//! what it has read saves one request for each node.
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::{Entry, Journal, Kind, name_of};
+use crate::runtime::lock;
+use crate::store::StoreError;
+
+/// The records that the store's own table had at their latest read, by store instance and host ID.
+pub(in crate::evidence) type StoredNodes = BTreeMap<(Uuid, Uuid), Option<Entry>>;
+
+impl Journal<'_> {
+    /// Returns the latest record of a node in any location.
+    pub(super) async fn read_node(self, id: Uuid) -> Result<Option<Entry>, StoreError> {
+        let instance = self.locations.identity(self.deadline).await?.instance;
+        let found = self.find(Kind::Node, &name_of(id)).await?;
+
+        let in_store = found.filter(|found| found.is_in_store).map(|found| found.entry);
+        lock(&self.locations.stored_nodes).insert((instance, id), in_store);
+        Ok(found.map(|found| found.entry))
+    }
+
+    /// Writes the record of a node, but not to the store's own table if it was read from there.
+    pub(crate) async fn write_node(self, id: Uuid, entry: Entry) -> Result<(), StoreError> {
+        let Self { locations, deadline, .. } = self;
+        let identity = locations.identity(deadline).await?;
+        let name = &name_of(id);
+
+        let in_store = lock(&locations.stored_nodes).get(&(identity.instance, id)).copied();
+        if in_store.flatten() != Some(entry) {
+            return self.write(Kind::Node, name, entry).await;
+        }
+
+        // S41: the host needs the record in this cluster's section. A read does not show that,
+        // because it merges several sections.
+        for location in locations.all.iter().filter(|location| !location.is_own()) {
+            if let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) {
+                location.raise(&scope, name, entry.encode(Kind::Node), deadline).await?;
+            }
+        }
+        Ok(())
+    }
+}
