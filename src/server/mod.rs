@@ -49,7 +49,7 @@ impl Server {
     pub fn settings_table(&self) -> Option<&'static str> {
         match self.product {
             Product::ScyllaDb => Some("system.config"),
-            _ => self.is_cassandra_since(4, 0).then_some("system_views.settings"),
+            _ => self.is_cassandra_since(4, 0).then_some(settings::CASSANDRA_TABLE),
         }
     }
 

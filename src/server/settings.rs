@@ -8,6 +8,9 @@ use super::{Product, Server};
 /// One node's rows of its [settings table](Server::settings_table).
 pub type Settings = BTreeMap<String, String>;
 
+/// The table in which Cassandra 4.0 and later show their settings.
+pub const CASSANDRA_TABLE: &str = "system_views.settings";
+
 /// Every server has this setting, so a response without it is incomplete.
 pub const COMMIT_LOG: &str = "commitlog_sync";
 

@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::schema::query::Query;
 use super::{CqlStore, identify};
 use crate::runtime::concurrent::join_all;
+use crate::runtime::lock;
 use crate::server::Product;
 use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused};
@@ -34,10 +35,11 @@ impl CqlStore {
         };
 
         let executor = &topology.executor;
+        let product = *lock(&self.executor.product);
         let mut requests = Vec::new();
         for node in topology.targets() {
             let query = move || Query::new(executor, deadline).on_node(node);
-            requests.push(read_node(query, previous));
+            requests.push(read_node(query, product, previous));
         }
         let responses = join_all(requests).await;
 
@@ -76,6 +78,7 @@ impl CqlStore {
 /// that address may be invented or outdated.
 async fn read_node(
     query: impl Fn() -> Query,
+    product: Option<Product>,
     previous: &Nodes,
 ) -> Result<(Uuid, NodeStatus), StoreError> {
     let (id, mut status) = decode_status(&query().rows(STATUS).await?)?;
@@ -87,7 +90,7 @@ async fn read_node(
         return Ok((id, NodeStatus { seen: status.seen, ..*known }));
     }
 
-    match read_sync_periods(query, &mut status).await {
+    match read_sync_periods(query, product, &mut status).await {
         Err(error) if error.is_transient() => Err(error),
         // Settings that cannot be read count as the defaults.
         _ => Ok((id, status)),
@@ -126,16 +129,25 @@ fn unwatchable(cause: &StoreError) -> StoreError {
 /// Replaces the default periods in `status`. After an error, it keeps what was learned until then.
 async fn read_sync_periods(
     query: impl Fn() -> Query,
+    product: Option<Product>,
     status: &mut NodeStatus,
 ) -> Result<(), StoreError> {
-    let server = identify::node(query()).await?;
+    // A node of a Cassandra cluster need not be identified again. If it is too old to have the
+    // table, the read fails and the defaults remain.
+    let (product, table) = if product == Some(Product::Cassandra) {
+        (Product::Cassandra, Some(settings::CASSANDRA_TABLE))
+    } else {
+        let server = identify::node(query()).await?;
+        (server.product, server.settings_table())
+    };
+
     // ScyllaDB syncs the writes of a transaction in any mode.
-    let syncs_transactions = server.product == Product::ScyllaDb;
+    let syncs_transactions = product == Product::ScyllaDb;
     if syncs_transactions {
         status.sync_period = Duration::ZERO;
     }
 
-    let Some(table) = server.settings_table() else { return Ok(()) };
+    let Some(table) = table else { return Ok(()) };
     let found = read_commit_log_settings(query(), table).await?;
 
     let syncs_all = found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found);

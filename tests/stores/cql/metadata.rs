@@ -208,3 +208,20 @@ async fn s24_the_cluster_is_asked_only_about_silent_nodes_that_are_in_doubt() {
         assert_eq!(levels, [Consistency::All]);
     }
 }
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s24_the_first_poll_does_not_identify_cassandra_again() {
+    let mut cluster = cluster();
+    cluster.nodes[0].settings(&[("commitlog_sync", "batch")]);
+    let running = cluster.start().await;
+    let store = running.connect().await.unwrap();
+    store.check(within(MINUTE)).await.unwrap();
+
+    // The other nodes have no table of settings, like Cassandra 3.11.
+    let nodes = poll(&store, &Nodes::default()).await;
+    let periods: Vec<_> =
+        nodes.all.values().map(|node| node.unwrap().sync_period.as_secs()).collect();
+    assert_eq!(periods, [0, 10, 10]);
+    assert!(running.requests("SELECT * FROM system.local").len() <= nodes.all.len());
+}
