@@ -1,12 +1,11 @@
-//! Prepares statements, sends each at most once and classifies the outcome.
+//! Sends each statement at most once and classifies the outcome.
 
-use std::collections::HashMap;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use scylla::client::session::Session;
-use scylla::errors::{ExecutionError, PrepareError, RequestAttemptError};
+use scylla::errors::{ExecutionError, RequestAttemptError};
 use scylla::frame::response::result::TableSpec;
 use scylla::response::query_result::{QueryResult, QueryRowsResult};
 use scylla::routing::Token;
@@ -19,12 +18,12 @@ use uuid::Uuid;
 
 use super::failure;
 use super::liveness::Liveness;
+use super::prepared::PreparedStatements;
 use super::routing::{Route, Suspects};
 use super::rows::{LwtResult, OwnedRow};
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
 use crate::runtime::boxed;
-use crate::runtime::concurrent::spawn;
 use crate::server::{Distribution, Product};
 use crate::store::{StoreError, StoreErrorKind, Swapped};
 use crate::values::SequenceName;
@@ -42,7 +41,7 @@ pub(super) struct Executor {
     /// The same for reads at `ALL`. While a replica is down, those fail on healthy coordinators
     /// too, which must not divert other requests.
     suspects_at_all: Arc<Suspects>,
-    prepared: RwLock<Prepared>,
+    prepared: PreparedStatements,
     pub(super) leases_checked: AtomicBool,
     /// The ID of the `counters` table at the last schema check.
     pub(super) counters_id: Mutex<Option<Uuid>>,
@@ -51,16 +50,6 @@ pub(super) struct Executor {
     /// The product, once it has been identified and accepted.
     pub(super) product: Mutex<Option<Product>>,
 }
-
-#[derive(Default)]
-struct Prepared {
-    statements: HashMap<Action, PreparedStatement>,
-    /// Until this time, a statement that is not in `statements` is sent unprepared.
-    unprepared_until: Option<Instant>,
-}
-
-/// How long statements are sent unprepared after a node has stalled preparation.
-const UNPREPARED_PERIOD: Duration = Duration::from_secs(10);
 
 impl Executor {
     pub(super) fn new(
@@ -76,7 +65,7 @@ impl Executor {
             request_timeout,
             suspects: Arc::default(),
             suspects_at_all: Arc::default(),
-            prepared: RwLock::default(),
+            prepared: PreparedStatements::default(),
             leases_checked: AtomicBool::new(false),
             counters_id: Mutex::default(),
             is_identified: AtomicBool::new(false),
@@ -193,7 +182,7 @@ impl Executor {
             // A server upgrade changed the statement ID, so prepare it again next time.
             ExecutionError::LastAttemptError(RequestAttemptError::RepreparedIdChanged {
                 ..
-            }) => self.forget(action),
+            }) => self.prepared.forget(&action.text(&self.tables)),
             _ => {}
         }
 
@@ -202,70 +191,28 @@ impl Executor {
     }
 
     /// Returns the prepared statement, or `None` if the caller should send it unprepared.
-    ///
-    /// The driver prepares on all nodes and waits for each without a timeout. A stalled node must
-    /// not block requests to the others (S13), so the fallback is an unprepared statement, which
-    /// costs one more round trip.
     pub(super) async fn prepared(
-        self: &Arc<Self>,
+        &self,
         action: Action,
         deadline: Instant,
     ) -> Result<Option<PreparedStatement>, StoreError> {
-        {
-            let prepared = self.prepared.read().unwrap_or_else(PoisonError::into_inner);
-            if let Some(statement) = prepared.statements.get(&action) {
-                return Ok(Some(statement.clone()));
-            }
-            if prepared.unprepared_until.is_some_and(|until| Instant::now() < until) {
-                return Ok(None);
-            }
+        // These statements are rare and have no bind values, so preparing them would save nothing.
+        if action.table() == Tables::META {
+            return Ok(None);
         }
 
         // Most of the time must remain for the statement itself.
-        let timeout = self.timeout_for(action, deadline)? / 3;
-        // Spawned, so that a caller's timeout does not cancel preparation for later callers.
-        let preparing = spawn(self.clone().prepare(action));
-        let result = match tokio::time::timeout(timeout, preparing).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_task_failed)) => return Ok(None),
-            Err(_timed_out) => {
-                self.suspend_preparation();
-                return Ok(None);
-            }
-        };
-
-        match result {
-            Ok(statement) => Ok(Some(statement)),
-            // During a rolling upgrade, nodes can assign different IDs to one statement if the
-            // session has a keyspace.
-            Err(PrepareError::PreparedStatementIdsMismatch) => {
-                self.suspend_preparation();
-                Ok(None)
-            }
-            Err(error) => Err(failure::prepare_failed(action.label(), &error)),
-        }
-    }
-
-    async fn prepare(self: Arc<Self>, action: Action) -> Result<PreparedStatement, PrepareError> {
+        let max_wait = self.timeout_for(action, deadline)? / 3;
         let statement = action.statement(&self.tables);
-        let statement = self.session.prepare(statement).await?;
+        let prepared = self.prepared.get(&self.session, statement, max_wait).await;
+        let mut prepared =
+            prepared.map_err(|error| failure::prepare_failed(action.label(), &error))?;
 
-        let mut prepared = self.prepared_mut();
-        prepared.statements.insert(action, statement.clone());
-        prepared.unprepared_until = None;
-        Ok(statement)
-    }
-
-    fn suspend_preparation(&self) {
-        self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
-    }
-
-    fn forget(&self, action: Action) {
-        self.prepared_mut().statements.remove(&action);
-    }
-
-    fn prepared_mut(&self) -> RwLockWriteGuard<'_, Prepared> {
-        self.prepared.write().unwrap_or_else(PoisonError::into_inner)
+        // S8: actions that differ only in their consistency level share a prepared statement.
+        if let Some(statement) = &mut prepared {
+            statement.set_consistency(action.consistency());
+        }
+        Ok(prepared)
     }
 
     /// Runs a DDL statement and waits for schema agreement.

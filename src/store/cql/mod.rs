@@ -14,6 +14,7 @@ mod list;
 mod liveness;
 mod nodes;
 mod notices;
+mod prepared;
 mod records;
 mod replicas;
 mod routing;

@@ -2,6 +2,7 @@
 
 mod connection;
 mod metadata;
+mod preparation;
 mod replicas;
 mod scylladb;
 mod servers;

@@ -57,8 +57,7 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
         require_paxos(executor, &server, deadline),
         committed_format(executor, deadline),
         prepare(executor, &SEQUENCE_STATEMENTS, deadline),
-        // Preparing this now saves each of the first reads from doing so. The result is ignored,
-        // because the `watermarks` table is optional.
+        // The result is ignored, because the `watermarks` table is optional.
         prepare(executor, &[Action::ReadWatermark], deadline),
     )
     .await;

@@ -13,7 +13,7 @@ use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::errors::{DbError, WriteType};
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
-use scylla_proxy::get_exclusive_local_address;
+use scylla_proxy::{RequestOpcode, get_exclusive_local_address};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use uuid::Uuid;
@@ -67,6 +67,8 @@ pub struct Running {
     /// The address of the first node.
     pub contact_point: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
+    /// The text of each PREPARE request that any node has received.
+    preparations: Arc<Mutex<Vec<String>>>,
     _servers: JoinSet<()>,
     /// Reserves the port number, because other test processes use the same addresses.
     _port: TcpListener,
@@ -132,21 +134,35 @@ impl<const N: usize> Cluster<N> {
         let addresses: [SocketAddr; N] =
             self.addresses.map(|ip| (ip, port.local_addr().unwrap().port()).into());
         let requests = Arc::<Mutex<Vec<_>>>::default();
+        let preparations = Arc::<Mutex<Vec<_>>>::default();
         let mut servers = JoinSet::new();
         for (index, node) in self.nodes.into_iter().enumerate() {
             let requests = requests.clone();
+            let preparations = preparations.clone();
             let handler = move |frame: &RequestFrame| {
-                if let Some((cql, [high, low, ..])) = frames::statement(frame) {
-                    let consistency = u16::from_be_bytes([*high, *low]).try_into().unwrap();
-                    let request = Request { node: index, consistency, cql: cql.to_owned() };
-                    requests.lock().unwrap().push(request);
+                match frames::statement(frame) {
+                    Some((cql, _)) if frame.opcode == RequestOpcode::Prepare => {
+                        preparations.lock().unwrap().push(cql.to_owned());
+                    }
+                    Some((cql, [high, low, ..])) => {
+                        let consistency = u16::from_be_bytes([*high, *low]).try_into().unwrap();
+                        let request = Request { node: index, consistency, cql: cql.to_owned() };
+                        requests.lock().unwrap().push(request);
+                    }
+                    _ => {}
                 }
                 node.response(frame)
             };
             let listener = TcpListener::bind(addresses[index]).await.unwrap();
             servers.spawn(server::serve(listener, Arc::new(handler)));
         }
-        Running { contact_point: addresses[0], requests, _servers: servers, _port: port }
+        Running {
+            contact_point: addresses[0],
+            requests,
+            preparations,
+            _servers: servers,
+            _port: port,
+        }
     }
 }
 
@@ -155,6 +171,11 @@ impl Running {
     pub fn requests(&self, text: &str) -> Vec<Request> {
         let requests = self.requests.lock().unwrap();
         requests.iter().filter(|request| request.cql.contains(text)).cloned().collect()
+    }
+
+    /// Returns how often any node was asked to prepare a statement that contains `text`.
+    pub fn preparations(&self, text: &str) -> usize {
+        self.preparations.lock().unwrap().iter().filter(|cql| cql.contains(text)).count()
     }
 
     /// Returns the store URL, without a user.
