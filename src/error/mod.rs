@@ -212,7 +212,7 @@ pub enum Error {
         source: StoreError,
     },
     /// Other clients kept the row busy until the deadline. Nothing was changed.
-    #[error("sequence `{sequence}`: timed out after competing with other clients for {:?}", rounded(*waited))]
+    #[error("sequence `{sequence}` is busy: timed out after competing with other clients for {:?}", rounded(*waited))]
     Contended {
         /// The sequence's name.
         sequence: SequenceName,

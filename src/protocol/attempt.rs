@@ -4,25 +4,30 @@
 //! read that shows the attempt's UUID and value. Without one, the range is never used.
 //!
 //! A *serial read* takes part in Paxos, so it is never stale. Under contention, clients write in
-//! *turns*, and report each outcome to `turns.rs`. For a key, the client also confirms the *parent
-//! row*, which shows whether the whole sequence is still in service. `protocol/mod.rs` defines the
-//! other terms.
+//! *turns* (`turn.rs`). For a key, the client also confirms the *parent row*, which shows whether
+//! the whole sequence is still in service. `protocol/mod.rs` defines the other terms.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::join;
-use tokio::time::Instant;
+use futures_util::future::{join, select};
+use tokio::time::{Instant, sleep};
 
+use super::contention::is_congestion;
 use super::pending::Pending;
 use super::protection::Protection;
-use super::turns::is_congestion;
+use super::turn::Turn;
 use super::{Protocol, Retry, Verify, hinted};
 use crate::error::Error;
 use crate::evidence::Ownership;
 use crate::handle::WriteOrder;
+use crate::runtime::{Tag, boxed};
 use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::LamportTimestamp;
+
+/// The pause between peeks while a write may still be applied. The client must notice that write
+/// before the next one replaces it, and other clients may be waiting for its claim.
+const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The outcome of one attempt.
 pub(super) enum Attempt {
@@ -65,7 +70,6 @@ impl Protocol {
         &self,
         old: &Row,
         target: LamportTimestamp,
-        began: Instant,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
         self.outage.store_responded(&self.state);
@@ -98,7 +102,6 @@ impl Protocol {
             }
         }
 
-        self.turns.won(began.elapsed());
         Ok(Attempt::Ours)
     }
 
@@ -107,16 +110,14 @@ impl Protocol {
         &self,
         old: &Row,
         found: Option<LamportTimestamp>,
-        took: Duration,
         retry: &mut Retry,
     ) -> Attempt {
         self.outage.store_responded(&self.state);
         retry.conflicts = retry.conflicts.saturating_add(1);
         self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
-        self.turns.lost(took);
 
         let Some(found) = found else { return Attempt::ReadAgain };
-        self.turns.saw(found.node, &self.rng);
+        self.note_write(found.node);
         match hinted(old, found) {
             Some(row) => Attempt::NotOurs { row },
             None => Attempt::ReadAgain,
@@ -130,6 +131,7 @@ impl Protocol {
         took: Duration,
         old: &Row,
         target: LamportTimestamp,
+        turn: &mut Turn<'_>,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
         self.outage.failed(&error, &self.state);
@@ -144,11 +146,14 @@ impl Protocol {
 
         // With Paxos v1, a serial read preempts other clients as a write does. If every client that
         // has timed out read the row at once, they would all time out again.
-        let is_alone = self.turns.is_alone(old.timestamp.node, &self.rng);
-        let awaits_turn = is_congestion(took) && !is_alone && self.can_peek();
+        let is_alone =
+            Tag::of(old.timestamp.node) == self.rng.tag() && !self.contention.is_expected();
+        let can_peek = self.store.peek(self.name(), retry.deadline).is_some();
+        let awaits_turn = is_congestion(took) && !is_alone && can_peek;
         if awaits_turn {
-            self.turns.timed_out(took);
-            let row = self.poll_until_turn(*old, Some(target), retry).await?;
+            turn.failed(took);
+            let applied = self.until_applied(*old, target, retry.deadline);
+            let row = select(turn.wait(*old, retry), applied).await.factor_first().0?;
             if row.timestamp != old.timestamp && row.timestamp != target {
                 // Another client has written since, so no read could prove ownership.
                 return Ok(Attempt::RetryNow { row });
@@ -157,25 +162,37 @@ impl Protocol {
 
         // The write may have been applied (S3). Only its own UUID in the row proves that, because a
         // later value could have followed another client's write instead.
-        let read_began = Instant::now();
         let found = self.read_or_repair(retry).await?;
         if found.timestamp == target {
             // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
             self.check_write_times(&found)?;
             self.confirm_parent(retry.deadline).await?;
-            self.turns.won(read_began.elapsed());
             return Ok(Attempt::Ours);
         }
 
         // The write may still be applied later, so this attempt is never used (S3). A client that
-        // has waited for its turn retries at once, unless a slow read has used up that turn or
-        // another client has written.
-        if awaits_turn && self.turns.is_slow(read_began.elapsed()) {
-            self.turns.lost(read_began.elapsed());
-        } else if awaits_turn && found.timestamp == old.timestamp {
+        // has waited for its turn retries at once, unless another client has written.
+        if awaits_turn && found.timestamp == old.timestamp {
             return Ok(Attempt::RetryNow { row: found });
         }
         Ok(Attempt::NotOurs { row: found })
+    }
+
+    /// Completes only if a peek shows that the write from `old` to `target` has been applied.
+    #[boxed]
+    async fn until_applied(
+        &self,
+        old: Row,
+        target: LamportTimestamp,
+        deadline: Instant,
+    ) -> Result<Row, Error> {
+        loop {
+            match self.peek(old, &mut Retry::until(deadline)).await? {
+                row if row.timestamp == target => return Ok(row),
+                row if row == old => sleep(DOUBT_POLL_INTERVAL).await,
+                _ => return std::future::pending().await,
+            }
+        }
     }
 
     /// Runs the steps that the `protection` adds after a confirmed write. They may burn the range.

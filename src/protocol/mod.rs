@@ -90,7 +90,6 @@
 //! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
 
 mod attempt;
-mod await_turn;
 mod confirm;
 mod contention;
 mod create;
@@ -98,17 +97,19 @@ mod keys;
 mod outage;
 mod partial;
 mod pending;
+mod place;
 mod protection;
 mod reads;
 mod replicas;
 mod request;
 mod retry;
 mod state;
-mod turns;
+mod turn;
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
 
+use futures_util::future::join;
 use tokio::time::Instant;
 
 use self::attempt::Attempt;
@@ -124,6 +125,7 @@ pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
+use self::turn::Turn;
 use crate::error::Error;
 use crate::runtime::boxed;
 use crate::store::{Row, Swapped};
@@ -148,7 +150,10 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Result<Reservation, E>, Error> {
         self.raise_outstanding(deadline).await?;
-        let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
+        let mut turn = Turn::new(self, self.store.waiting_list());
+        let moved = self.move_row(plan, Purpose::Reserve, &mut turn, deadline).await;
+        turn.leave().await;
+
         let moved = moved.map_err(|error| self.explain_contention(error));
         let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
 
@@ -165,7 +170,9 @@ impl Protocol {
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
-        let moved = self.move_row(plan, Purpose::Operator, deadline).await;
+        // The clients in line may be waiting for this very change, such as a skip.
+        let mut turn = Turn::new(self, None);
+        let moved = self.move_row(plan, Purpose::Operator, &mut turn, deadline).await;
         self.propagate_stop(moved, deadline).await
     }
 
@@ -178,6 +185,7 @@ impl Protocol {
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         purpose: Purpose,
+        turn: &mut Turn<'_>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
@@ -188,17 +196,10 @@ impl Protocol {
             Some(known) => known,
             None => self.read_or_repair(&mut retry).await?,
         };
-        self.turns.begin();
-        let mut old = self.await_turn(known, &mut retry).await?;
+        let mut old = Start::known(known);
 
         loop {
             old = protection.before_write(old, &mut retry).await?;
-            // `before_write` may have waited for the previous writer to claim its range in the
-            // watermark store. All clients that did so would now write at once, so they take turns.
-            if protection.take_yielded() && !self.turns.is_next(old.row.timestamp.node, &self.rng) {
-                old = self.await_turn(old.row, &mut retry).await?;
-                continue;
-            }
 
             // 2. Compute the new value.
             let (value, output, fields) = match plan(&old.row) {
@@ -213,21 +214,31 @@ impl Protocol {
                 }
             };
 
+            // Only a client that is ready to write joins the line, or it would hold up the others.
+            if turn.needs_place() {
+                old = Start::known(turn.wait(old.row, &mut retry).await?);
+                continue;
+            }
+
             // 3 to 6. Write with a new UUID, so that no other write can pass for this one (S2).
             let new = LamportTimestamp::new(value, self.rng.attempt()?);
             let mut pending = Pending::begin(self, &old.row, new, fields);
-            let attempt = match self.attempt(&old.row, new, &mut retry, &mut pending).await {
-                Ok(Attempt::Ours) => self.protect(&protection, &old.row, new, &mut retry).await,
+            let attempt = match self.attempt(&old.row, new, turn, &mut retry, &mut pending).await {
+                Ok(Attempt::Ours) => {
+                    // The protection may wait for the disks, which must not delay other clients.
+                    turn.leave().await;
+                    self.protect(&protection, &old.row, new, &mut retry).await
+                }
                 other => other,
             };
             pending.end(matches!(attempt, Ok(Attempt::Ours)));
-            self.turns.end_attempt();
+            self.contention.end_attempt();
 
             old = match attempt? {
                 Attempt::Ours => return Ok((output, new)),
                 Attempt::NotOurs { row } => {
                     retry.check(&self.state)?;
-                    self.await_turn(row, &mut retry).await?
+                    Start::known(turn.wait(row, &mut retry).await?)
                 }
                 Attempt::RetryNow { row } => {
                     retry.check(&self.state)?;
@@ -248,6 +259,7 @@ impl Protocol {
         &self,
         old: &Row,
         target: LamportTimestamp,
+        turn: &mut Turn<'_>,
         retry: &mut Retry,
         pending: &mut Pending<'_>,
     ) -> Result<Attempt, Error> {
@@ -256,17 +268,20 @@ impl Protocol {
         let response = self.send_write(old, target, pending, retry.deadline).await;
 
         match response {
-            // 4. Applied: confirm it with a read.
-            Ok(Swapped::Applied) => self.confirm_applied(old, target, began, retry).await,
+            // 4. Applied: confirm it with a read, while the next client gets ready.
+            Ok(Swapped::Applied) => {
+                join(self.confirm_applied(old, target, retry), turn.leave()).await.0
+            }
             // 5. Not applied: another client has won the race.
             Ok(Swapped::NotApplied { found }) => {
                 pending.conflict();
-                Ok(self.concede(old, found, began.elapsed(), retry))
+                turn.failed(began.elapsed());
+                Ok(self.concede(old, found, retry))
             }
             // 6. Failed: if the outcome is unknown, look for this attempt in the row.
             Err(error) => {
                 pending.failed(error.kind());
-                self.read_back(error, began.elapsed(), old, target, retry).await
+                self.read_back(error, began.elapsed(), old, target, turn, retry).await
             }
         }
     }

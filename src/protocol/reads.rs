@@ -8,8 +8,8 @@
 
 use tokio::time::Instant;
 
+use super::contention::is_congestion;
 use super::partial::{Completion, Reach};
-use super::turns::is_congestion;
 use super::{Protocol, Retry};
 use crate::error::Error;
 use crate::runtime::boxed;
@@ -51,9 +51,9 @@ impl Protocol {
         let found = self.read_and_complete(retry).await?;
         let row = self.check_or_repair(known.as_ref(), found, retry).await?;
 
-        // Only a change shows a rival: the writer of the first row that is read may be long gone.
+        // Only a change shows contention: the writer of the first row read may be long gone.
         if known.is_some_and(|known| known.timestamp != row.timestamp) {
-            self.turns.saw(row.timestamp.node, &self.rng);
+            self.note_write(row.timestamp.node);
         }
         Ok(row)
     }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
+use super::contention::Contention;
 use super::keys::Parent;
 use super::outage::OutageTracker;
-use super::turns::Turns;
 use crate::error::Error;
 use crate::evidence::Locations;
 use crate::handle::{RecordWriter, SequenceState, StoreHandle};
@@ -25,7 +25,7 @@ pub(crate) struct Protocol {
     pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
     pub(crate) outage: Arc<OutageTracker>,
-    pub(super) turns: Turns,
+    pub(super) contention: Contention,
     pub(crate) counts: Counts,
     pub(crate) recording: Recording,
     pub(crate) records: RecordWriter,
@@ -77,7 +77,7 @@ impl Protocol {
             rng,
             verify: Verify::Always,
             outage: Arc::default(),
-            turns: Turns::default(),
+            contention: Contention::default(),
             counts: Counts::default(),
             recording: Recording::default(),
             warned_of_clock_skew: AtomicBool::new(false),
@@ -94,7 +94,7 @@ impl Protocol {
         let state = Arc::new(SequenceState::for_key(&shared.state, key.row_name(shared.name())?));
         Ok(Self {
             outage: shared.outage.clone(),
-            turns: Turns::eager(),
+            contention: Contention::of_key(),
             parent: Some(parent.clone()),
             ..Self::with_state(&shared.handle, state, shared.rng.clone())
         })

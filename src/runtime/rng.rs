@@ -47,13 +47,6 @@ impl Tag {
         Self(tag)
     }
 
-    /// Returns the fraction of all tags that lie between this one and `other`, wrapping around
-    /// after the highest. A tag is a full circle away from itself.
-    pub(crate) fn distance_to(self, other: Self) -> f64 {
-        let [from, to] = [self.0, other.0].map(|[a, b, c, d, ..]| u32::from_be_bytes([a, b, c, d]));
-        f64::from(to.wrapping_sub(from).wrapping_sub(1)) / f64::from(u32::MAX)
-    }
-
     /// Returns the tag of an automatic recovery from a loss before this Unix time (S25).
     pub(crate) fn of_recovery(time: i64) -> Self {
         let mut tag = [0; 6];

@@ -30,6 +30,7 @@ mod replicas;
 pub mod sql;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
+mod waiting_list;
 pub(crate) mod watermark;
 
 use std::any::Any;
@@ -52,6 +53,8 @@ pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 #[doc(hidden)]
 pub use self::replicas::Replicas;
+#[doc(hidden)]
+pub use self::waiting_list::{Ticket, WaitingList};
 #[cfg(fuzzing)]
 pub use self::watermark::check_compaction;
 pub use self::watermark::{
@@ -283,6 +286,12 @@ pub trait Store: Any + Send + Sync {
     /// Returns the store's replicas, or `None` if every read sees all of its data (S37).
     #[doc(hidden)]
     fn replicas(&self) -> Option<&dyn Replicas> {
+        None
+    }
+
+    /// Returns the waiting list, or `None` if clients that contend for a row back off at random.
+    #[doc(hidden)]
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
         None
     }
 

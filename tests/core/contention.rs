@@ -4,6 +4,7 @@
 //! `cargo xtask bench fleet` and `lseq bench` measure that.
 
 mod paxos_v1;
+mod waiting_list;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,10 +12,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped};
+use lamport_seq::store::{
+    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WaitingList,
+};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::Chance;
-use lamport_seq::{Catalog, Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
+use lamport_seq::testing::simulation::{Chance, SimulatedConnection, SimulatedStore};
+use lamport_seq::{
+    Catalog, Definition, LamportTimestamp, Sequence, SequenceBuilder, SequenceName, StoreHandle,
+};
 use test_support::outage::{Databases, Link};
 use test_support::{Intercepted, Interceptor, StoreResult, assert_contains};
 use tokio::sync::Mutex;
@@ -35,12 +40,17 @@ struct Coordinator {
     paxos: Arc<Mutex<()>>,
     peeks: Arc<AtomicU32>,
     chance: Chance,
+    /// Holds only the waiting list, so that faults can be injected there alone.
+    lists: SimulatedStore,
+    list: SimulatedConnection,
 }
 
 impl Coordinator {
     fn new(seed: u64) -> Self {
         let (memory, paxos, peeks) = Default::default();
-        Self { memory, paxos, peeks, chance: Chance::new(seed) }
+        let chance = Chance::new(seed);
+        let lists = SimulatedStore::new(chance.clone());
+        Self { memory, paxos, peeks, chance, list: lists.connect(), lists }
     }
 
     async fn delay(&self, mean_ms: u64) {
@@ -48,16 +58,24 @@ impl Coordinator {
     }
 
     async fn client(&self, is_strict: bool) -> Sequence {
+        self.open(is_strict).await.unwrap()
+    }
+
+    fn open(&self, is_strict: bool) -> SequenceBuilder {
         let definition = Definition::builder().strict(is_strict).build().unwrap();
         let open = Sequence::open(&StoreHandle::new(Intercepted(self.clone())), "orders");
         let open = if is_strict { open } else { open.block_size(100) };
-        open.entropy(Arc::new(self.chance.clone())).create_if_missing(definition).await.unwrap()
+        open.entropy(Arc::new(self.chance.clone())).create_if_missing(definition)
     }
 }
 
 impl Interceptor for Coordinator {
     fn inner(&self) -> &dyn Store {
         &self.memory
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        Some(&self.list)
     }
 
     fn peek<'a>(
@@ -130,7 +148,7 @@ async fn clients_that_start_at_once_take_turns() {
             clients.push(store.client(is_strict).await);
         }
         let round = RESERVATION * count;
-        // The order is not settled until the clients have seen each other's tags.
+        // The clients learn of each other from their first conflict.
         let first = longest_wait(&clients).await;
         let conflicts: u64 = clients.iter().map(|client| client.statistics().conflicts).sum();
         assert!(conflicts < 5 * u64::from(count), "{count} clients had {conflicts} conflicts");
@@ -141,7 +159,7 @@ async fn clients_that_start_at_once_take_turns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clients_do_not_wait_long_for_idle_rivals() {
+async fn clients_do_not_wait_long_for_idle_ones() {
     let store = Coordinator::new(1);
     let mut clients = Vec::new();
     for pause in [0, 3, 4, 5, 6] {

@@ -116,6 +116,9 @@ fn simulations_cover_all_faults_and_find_no_violations() {
         "refused",
         "request lost",
         "slow",
+        "ticket corrupted",
+        "waiting list lost",
+        "waiting list's clock wrong",
     ];
     assert!(happened.iter().eq(&faults), "{happened:?}");
 }

@@ -20,4 +20,5 @@ mod proxy;
 mod scan;
 mod stops;
 mod support;
+mod waiting_list;
 mod watermarks;

@@ -50,8 +50,6 @@ struct Wait {
     write: LamportTimestamp,
     end: Instant,
     backoff: Backoff,
-    /// See [`Protection::take_yielded`].
-    has_yielded: bool,
 }
 
 impl Protection<'_> {
@@ -190,13 +188,7 @@ impl Protection<'_> {
             write: row.timestamp,
             end,
             backoff: Backoff::default(),
-            has_yielded: true,
         });
         wait.backoff.wait(&self.protocol.rng, wait.end).await
-    }
-
-    /// Returns whether the client has waited for another's claim. Each wait is reported once.
-    pub(in crate::protocol) fn take_yielded(&mut self) -> bool {
-        self.claims.wait.as_mut().is_some_and(|wait| std::mem::take(&mut wait.has_yielded))
     }
 }

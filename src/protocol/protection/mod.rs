@@ -26,7 +26,7 @@ mod room;
 mod skip;
 mod watermarks;
 
-use futures_util::future::try_join;
+use futures_util::future::{join3, try_join};
 use tokio::time::Instant;
 
 pub use self::follow::Follower;
@@ -194,7 +194,7 @@ impl<'a> Protection<'a> {
             && found.watermark.row.created == row.created
             && let Some(ahead) = hinted(&row, found.watermark.row.timestamp)
         {
-            self.protocol.turns.saw(ahead.timestamp.node, &self.protocol.rng);
+            self.protocol.note_write(ahead.timestamp.node);
             return ahead;
         }
         row
@@ -212,5 +212,18 @@ impl<'a> Protection<'a> {
     /// Returns whether the store is now known to have another protection than the attempt obeys.
     fn has_new_declaration(&self) -> bool {
         self.protocol.locations.declaration() != self.declared
+    }
+}
+
+impl Protocol {
+    /// Sends the reads that an attempt can share if it follows at once. That attempt still makes
+    /// all of its checks, and reports any failure.
+    #[boxed]
+    pub(super) async fn read_ahead(&self, deadline: Instant) {
+        // A read of a declared watermark store is never shared.
+        let urgency = if self.locations.claims() { Urgency::Claimed } else { Urgency::Reservation };
+        let watermarks = self.locations.read(&self.state.watermarks, urgency, deadline);
+        let view = self.handle.guard().await_view(deadline);
+        drop(join3(watermarks, self.decisions_for_attempt(deadline), view).await);
     }
 }

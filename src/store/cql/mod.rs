@@ -25,6 +25,7 @@ mod schema;
 mod statements;
 mod tables;
 mod topology;
+mod waiting_list;
 mod watermarks;
 
 use std::collections::BTreeSet;
@@ -54,7 +55,8 @@ use self::tables::Tables;
 use self::topology::Discovery;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
-    Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WaitingList,
+    WatermarkStore,
 };
 use crate::error::Error;
 use crate::runtime::{BoxFuture, boxed};
@@ -417,6 +419,10 @@ impl Store for CqlStore {
     }
 
     fn replicas(&self) -> Option<&dyn Replicas> {
+        Some(self)
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
         Some(self)
     }
 

@@ -8,6 +8,7 @@ use scylla::deserialize::value::DeserializeValue;
 use scylla::deserialize::{DeserializationError, TypeCheckError};
 use scylla::frame::response::result::{ColumnSpec, ColumnType, NativeType};
 use scylla::value::CqlTimestamp;
+use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
 use crate::store::record::time;
@@ -94,6 +95,7 @@ row! {
         retired: bool,
         node_written: i64,
         value_written: i64,
+        pub(super) clock: CqlTimeuuid,
     }
 }
 

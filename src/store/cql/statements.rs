@@ -124,6 +124,9 @@ pub(super) enum Action {
     WriteNotice,
     ListNotices,
 
+    WriteTicket,
+    ReadTickets,
+
     WriteRecord,
     RecordsAscending,
     RecordsDescending,
@@ -177,6 +180,7 @@ impl Action {
             }
             Self::ReadNotice | Self::ListNotices => "reading the notices",
             Self::WriteNotice => "writing a notice",
+            Self::WriteTicket | Self::ReadTickets => "using the waiting list",
             Self::WriteRecord => "writing a record",
             Self::RecordsAscending | Self::RecordsDescending => "reading the records",
         }
@@ -216,7 +220,11 @@ impl Action {
             | Self::RaiseWatermark
             | Self::ListFirstWatermarks
             | Self::ListWatermarksAfter => Tables::WATERMARKS,
-            Self::ReadNotice | Self::WriteNotice | Self::ListNotices => Tables::NOTICES,
+            Self::ReadNotice
+            | Self::WriteNotice
+            | Self::ListNotices
+            | Self::WriteTicket
+            | Self::ReadTickets => Tables::NOTICES,
             Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => {
                 Tables::RESERVATIONS
             }
@@ -232,7 +240,7 @@ impl Action {
             Self::Read | Self::ReadQuorum | Self::ReadAll => {
                 format!("SELECT {COLUMNS} FROM {table} WHERE name = ?")
             }
-            Self::Peek => format!("SELECT node, value FROM {table} WHERE name = ?"),
+            Self::Peek => format!("SELECT node, value, now() AS clock FROM {table} WHERE name = ?"),
             Self::ConfirmNoRow | Self::ConfirmNoCreation => {
                 format!("SELECT name FROM {table} WHERE name = ?")
             }
@@ -369,6 +377,13 @@ impl Action {
                 format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
             }
 
+            Self::WriteTicket => {
+                format!("UPDATE {table} USING TTL 86400 SET id = ? WHERE kind = ? AND name = ?")
+            }
+            Self::ReadTickets => {
+                format!("SELECT id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
+            }
+
             // Records are informational, so this write needs no condition (S9).
             Self::WriteRecord => format!(
                 "INSERT INTO {table} (name, day, {RECORD}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
@@ -393,8 +408,10 @@ impl Action {
             Self::Read | Self::ReadCreation | Self::ReadFormat | Self::ReadLease => {
                 Consistency::Serial
             }
-            // The result is only a hint for a conditional write, so it may be stale (S4).
-            Self::Peek | Self::PeekLease => Consistency::One,
+            // These only guide or delay a conditional write, so they may be stale (S4).
+            Self::Peek | Self::PeekLease | Self::WriteTicket | Self::ReadTickets => {
+                Consistency::One
+            }
             // S6, S37: the only replica that has a write may be outside the majority.
             Self::ConfirmNoRow
             | Self::ConfirmNoCreation

@@ -13,7 +13,8 @@ use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WatermarkStore, WriteTimes,
+    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WaitingList, WatermarkStore,
+    WriteTimes,
 };
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -197,6 +198,10 @@ impl Store for SimulatedConnection {
         let storage = self.0.servers.memory.clone();
         let recent = RecentKeys::default();
         Some(Arc::new(SimulatedWatermarks { connection: self.clone(), storage, recent, upkeep }))
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        Some(self)
     }
 
     fn notices(&self) -> Option<&dyn Notices> {

@@ -50,6 +50,7 @@ mod rng;
 pub mod rollbacks;
 mod store;
 mod tasks;
+mod waiting_list;
 mod watermarks;
 
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@ use uuid::Uuid;
 use super::connection::{ConnectionOptions, SimulatedConnection};
 use super::leases::Run;
 use super::rng::Chance;
+use super::waiting_list::Lists;
 use crate::runtime::lock;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, Store as _, StoreError, Swapped};
 use crate::testing::MemoryStore;
@@ -57,6 +58,7 @@ pub struct Servers {
     pub instance: Mutex<Uuid>,
     /// Counts the losses that clients can notice without a heartbeat, such as a failover.
     pub epoch: Mutex<u64>,
+    pub(super) lists: Lists,
     state: Mutex<FaultState>,
 }
 
@@ -83,6 +85,7 @@ impl SimulatedStore {
             copy: Mutex::default(),
             instance: Mutex::default(),
             epoch: Mutex::default(),
+            lists: Lists::default(),
             state: Mutex::default(),
         }))
     }
@@ -251,6 +254,15 @@ impl Servers {
         let response = request.await;
         self.memory.exchange(&copy);
         response
+    }
+
+    /// Decides whether a waiting list suffers this `damage`, which is as likely as a lost request.
+    pub(super) fn damages_list(&self, damage: &'static str) -> bool {
+        let happens = self.rng.happens(self.state().faults.request_lost);
+        if happens {
+            self.count(damage);
+        }
+        happens
     }
 
     /// Picks the number of writes by which a single replica lags.

@@ -9,10 +9,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lamport_seq::store::{
-    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
+    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WaitingList,
+    WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::Chance;
+use lamport_seq::testing::simulation::{Chance, SimulatedConnection, SimulatedStore};
 use lamport_seq::{LamportTimestamp, SequenceName};
 use test_support::{Interceptor, StoreResult};
 use tokio::time::{Instant, sleep};
@@ -35,6 +36,7 @@ const PARTLY_ACCEPTED: u32 = 20;
 pub(super) struct PaxosV1 {
     memory: MemoryStore,
     watermarks: Arc<dyn WatermarkStore>,
+    list: SimulatedConnection,
     chance: Chance,
     /// The highest ballot.
     promised: Arc<AtomicU32>,
@@ -55,6 +57,7 @@ impl PaxosV1 {
         Self {
             memory: MemoryStore::new(),
             watermarks,
+            list: SimulatedStore::new(chance.clone()).connect(),
             chance,
             promised: Arc::default(),
             unfinished: Arc::default(),
@@ -108,6 +111,10 @@ impl Interceptor for PaxosV1 {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         Some(self.watermarks.clone())
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        Some(&self.list)
     }
 
     fn peek<'a>(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
-    Store, StoreError, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Store, StoreError, StoreFuture, StoreIdentity, Swapped, WaitingList, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;
@@ -94,6 +94,11 @@ macro_rules! operations {
                 None
             }
 
+            /// Intercepts `Store::waiting_list`.
+            fn waiting_list(&self) -> Option<&dyn WaitingList> {
+                None
+            }
+
             /// Intercepts [`Store::notices`].
             fn notices(&self) -> Option<&dyn Notices> {
                 None
@@ -168,6 +173,10 @@ macro_rules! operations {
 
             fn replicas(&self) -> Option<&dyn Replicas> {
                 self.0.replicas()
+            }
+
+            fn waiting_list(&self) -> Option<&dyn WaitingList> {
+                self.0.waiting_list()
             }
 
             fn notices(&self) -> Option<&dyn Notices> {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 57] = [
+const ALL: [Action; 59] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -59,6 +59,8 @@ const ALL: [Action; 57] = [
     Action::ReadLeaseAll,
     Action::ReadWatermarkAll,
     Action::ReadCreationQuorum,
+    Action::WriteTicket,
+    Action::ReadTickets,
 ];
 
 #[test]
@@ -84,7 +86,9 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
             Action::Read | Action::ReadCreation | Action::ReadFormat | Action::ReadLease => {
                 Consistency::Serial
             }
-            Action::Peek | Action::PeekLease => Consistency::One,
+            Action::Peek | Action::PeekLease | Action::WriteTicket | Action::ReadTickets => {
+                Consistency::One
+            }
             Action::ConfirmNoRow | Action::ConfirmNoCreation => Consistency::All,
             _ if format!("{action:?}").ends_with("All") => Consistency::All,
             _ => Consistency::Quorum,
@@ -96,7 +100,13 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
 #[test]
 fn s9_every_authoritative_write_is_conditional() {
     let is_authoritative = |action: &Action| {
-        !matches!(action, Action::WriteRecord | Action::RaiseWatermark | Action::WriteNotice)
+        !matches!(
+            action,
+            Action::WriteRecord
+                | Action::RaiseWatermark
+                | Action::WriteNotice
+                | Action::WriteTicket
+        )
     };
     for action in ALL.into_iter().filter(is_authoritative) {
         let text = action.text(&Tables::new("shop", ""));

@@ -1,0 +1,128 @@
+//! A client's place in the waiting list of a row.
+//!
+//! The client writes a *ticket* with its time of arrival, and waits until all earlier tickets have
+//! expired. It renews its own while it waits, and ends it after its write. The tickets of clients
+//! that have died expire together, so any number of them causes one short delay.
+
+use std::time::Duration;
+
+use futures_util::future::join;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::Protocol;
+use super::retry::halfway_to;
+use crate::runtime::boxed;
+use crate::store::{StoreError, Ticket, WaitingList};
+
+/// How long a ticket is valid after it was written, which also limits the length of a turn.
+const LIFETIME: Duration = Duration::from_secs(3);
+/// How often a waiting client renews its ticket.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The most tickets that one poll reads. A client with that many ahead needs no exact count.
+const MAX_TICKETS: u32 = 64;
+/// The lowest estimate of the length of a turn.
+const MIN_PACE: Duration = Duration::from_millis(4);
+/// The highest estimate, so that clients do not sleep through theirs after a stall.
+const MAX_PACE: Duration = Duration::from_millis(40);
+/// How long a finished reservation may be held up by the request that ends its ticket.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// One ticket of this client.
+pub(super) struct Place<'a> {
+    protocol: &'a Protocol,
+    list: &'a dyn WaitingList,
+    ticket: Ticket,
+    /// The time of arrival on the local clock.
+    arrived: Instant,
+    /// The number of valid tickets ahead, at the latest poll and at most.
+    ahead: u32,
+    most_ahead: u32,
+}
+
+impl<'a> Place<'a> {
+    /// Chooses the place at the end of the list. Other clients see it once the wait begins.
+    pub(super) async fn last(
+        protocol: &'a Protocol,
+        list: &'a dyn WaitingList,
+        deadline: Instant,
+    ) -> Result<Self, StoreError> {
+        let arrival = list.read_clock(protocol.name(), halfway_to(deadline)).await?;
+        let ticket = Ticket { arrival, expiry: Duration::ZERO };
+        Ok(Self { protocol, list, ticket, arrived: Instant::now(), ahead: 0, most_ahead: 0 })
+    }
+
+    /// Returns the time on the list's clock, so that this host's time of day does not matter.
+    fn now(&self) -> Duration {
+        self.ticket.arrival.saturating_add(self.arrived.elapsed())
+    }
+
+    /// Returns whether other clients are still waiting for this one.
+    pub(super) fn is_held(&self) -> bool {
+        self.now() < self.ticket.expiry
+    }
+
+    /// Waits until nobody is ahead, and returns whether that was in time to write by `deadline`.
+    pub(super) async fn reach_front(&mut self, deadline: Instant) -> Result<bool, StoreError> {
+        self.poll(deadline).await?;
+        self.wait_for(1, deadline).await?;
+        if self.ahead == 1 {
+            // Whatever is done during the previous turn shortens this one.
+            let preparation = self.protocol.read_ahead(deadline);
+            join(self.wait_for(0, deadline), preparation).await.0?;
+        }
+        Ok(self.ahead == 0)
+    }
+
+    /// Polls until at most `ahead` clients are ahead, or too little time is left.
+    #[boxed]
+    async fn wait_for(&mut self, ahead: u32, deadline: Instant) -> Result<(), StoreError> {
+        // Under overload, each client would otherwise get its turn too late to complete it.
+        let give_up_at = deadline - deadline.saturating_duration_since(self.arrived) / 20;
+
+        while self.ahead > ahead && Instant::now() < give_up_at {
+            self.protocol.contention.note_other_client();
+            sleep_until(give_up_at.min(Instant::now() + self.pause())).await;
+            self.poll(deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns most of the expected wait, because polls take capacity from the writers.
+    fn pause(&self) -> Duration {
+        let turns_seen = self.most_ahead - self.ahead;
+        let pace = (self.arrived.elapsed() / (turns_seen + 1)).clamp(MIN_PACE, MAX_PACE);
+        // The current turn may be almost over, whereas the others have yet to begin.
+        (pace / 4 + pace * (self.ahead - 1) * 3 / 4).min(RENEWAL_INTERVAL)
+    }
+
+    /// Writes the ticket if that is due, and counts the clients ahead.
+    #[boxed]
+    async fn poll(&mut self, deadline: Instant) -> Result<(), StoreError> {
+        let expiry = self.now().saturating_add(LIFETIME);
+        if expiry.saturating_sub(self.ticket.expiry) >= RENEWAL_INTERVAL {
+            self.set_expiry(expiry, halfway_to(deadline)).await?;
+        }
+
+        let name = self.protocol.name();
+        let expiries =
+            self.list.read_expiries(name, self.ticket, MAX_TICKETS, halfway_to(deadline)).await?;
+
+        // An expiry far in the future comes from a wrong clock or a damaged ticket.
+        let valid = self.now()..self.now().saturating_add(2 * LIFETIME);
+        self.ahead = expiries.iter().map(|expiry| u32::from(valid.contains(expiry))).sum();
+        self.most_ahead = self.most_ahead.max(self.ahead);
+        Ok(())
+    }
+
+    /// Lets the next client proceed. If the request fails, the ticket expires by itself.
+    #[boxed]
+    pub(super) async fn leave(&mut self) {
+        let request = self.set_expiry(Duration::ZERO, Instant::now() + LIFETIME);
+        drop(timeout(LEAVE_TIMEOUT, request).await);
+    }
+
+    async fn set_expiry(&mut self, expiry: Duration, deadline: Instant) -> Result<(), StoreError> {
+        self.ticket.expiry = expiry;
+        self.list.write_ticket(self.protocol.name(), self.ticket, deadline).await
+    }
+}

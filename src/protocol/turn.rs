@@ -1,0 +1,102 @@
+//! Delays a write while other clients are writing the same row.
+//!
+//! Paxos v1 does not queue transactions. Those that overlap preempt each other, and a dozen of them
+//! can all time out. Clients that contend for a row therefore wait in line (`place.rs`). Without a
+//! waiting list, they back off for a random time. Uniqueness depends on neither.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::place::Place;
+use super::{Protocol, Retry, hinted};
+use crate::error::Error;
+use crate::runtime::boxed;
+use crate::store::{Row, StoreError, WaitingList};
+
+/// Decides when the attempts of one call may write.
+pub(super) struct Turn<'a> {
+    protocol: &'a Protocol,
+    /// `None` if there is no list, or it has failed during this call.
+    list: Option<&'a dyn WaitingList>,
+    place: Option<Place<'a>>,
+    /// The longest random delay: the duration of the failed writes, which grows with the number of
+    /// clients that wrote at once.
+    backoff: Duration,
+}
+
+impl<'a> Turn<'a> {
+    pub(super) fn new(protocol: &'a Protocol, list: Option<&'a dyn WaitingList>) -> Self {
+        protocol.contention.begin();
+        Self { protocol, list, place: None, backoff: Duration::ZERO }
+    }
+
+    /// Returns whether the client must join the line before it writes.
+    pub(super) fn needs_place(&self) -> bool {
+        self.list.is_some() && self.place.is_none() && self.protocol.contention.is_expected()
+    }
+
+    /// Records a write that `took` this long to conflict or time out.
+    pub(super) fn failed(&mut self, took: Duration) {
+        self.backoff += took;
+        self.protocol.contention.note_conflict();
+    }
+
+    /// Waits until the client may write, and returns a later state of `row` if it finds one.
+    #[boxed]
+    pub(super) async fn wait(&mut self, row: Row, retry: &mut Retry) -> Result<Row, Error> {
+        let protocol = self.protocol;
+        if !protocol.contention.is_expected() {
+            return Ok(row);
+        }
+
+        let may_write = self.wait_in_line(retry.deadline).await.unwrap_or_else(|error| {
+            tracing::debug!(sequence = %protocol.name(), %error, "cannot use the waiting list");
+            self.list = None;
+            true
+        });
+        if !self.backoff.is_zero() {
+            sleep(self.backoff.min(retry.remaining() / 2).mul_f64(protocol.rng.fraction())).await;
+        }
+
+        // A line that has let nobody write is no reason to fail.
+        let latest = protocol.peek(row, retry).await?;
+        if !may_write && latest != row {
+            self.leave().await;
+            sleep_until(retry.deadline).await;
+            retry.check(&protocol.state)?;
+        }
+        Ok(latest)
+    }
+
+    /// Returns `false` if other clients were ahead until it was too late to write.
+    async fn wait_in_line(&mut self, deadline: Instant) -> Result<bool, StoreError> {
+        // After a conflict, the client at the front keeps its turn until its ticket expires.
+        let has_turn = self.place.as_ref().is_some_and(Place::is_held);
+        let Some(list) = self.list.filter(|_| !has_turn) else { return Ok(true) };
+
+        let place = self.place.insert(Place::last(self.protocol, list, deadline).await?);
+        let is_at_front = place.reach_front(deadline).await?;
+        self.backoff = Duration::ZERO;
+        Ok(is_at_front)
+    }
+
+    /// Gives up the client's place, if it has one.
+    pub(super) async fn leave(&mut self) {
+        if let Some(mut place) = self.place.take() {
+            place.leave().await;
+        }
+    }
+}
+
+impl Protocol {
+    /// Refreshes `row` with the store's cheapest read. The result is only a hint (S4).
+    pub(super) async fn peek(&self, row: Row, retry: &mut Retry) -> Result<Row, Error> {
+        let Some(peek) = self.store.peek(self.name(), retry.deadline) else {
+            return self.read_or_repair(retry).await;
+        };
+        // If the peek fails, the write will report any real problem.
+        let Ok(Some(found)) = peek.await else { return Ok(row) };
+        Ok(hinted(&row, found).inspect(|_| self.note_write(found.node)).unwrap_or(row))
+    }
+}

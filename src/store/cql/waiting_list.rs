@@ -1,0 +1,90 @@
+//! Waiting lists, in partitions of the `notices` table that no follower reads.
+//!
+//! A row gets a new partition every hour. Tickets are never deleted, and their TTL ends long after
+//! that hour, so no read meets a tombstone.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::CqlStore;
+use super::rows::Counter;
+use super::statements::Action;
+use crate::store::{StoreFuture, Ticket, WaitingList, refused};
+use crate::values::SequenceName;
+
+const SECONDS_PER_PARTITION: u64 = 3600;
+
+/// Returns the columns `kind` and `name`. Later tickets sort first, which avoids reversed reads.
+fn primary_key(row: &SequenceName, ticket: Ticket) -> (String, String) {
+    let hour = ticket.arrival.as_secs() / SECONDS_PER_PARTITION;
+    let position = u64::MAX - nanoseconds(ticket.arrival);
+    (format!("tickets/{hour}/{}", row.as_str()), format!("{position:016x}"))
+}
+
+fn nanoseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+}
+
+impl WaitingList for CqlStore {
+    fn read_clock<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Duration> {
+        Box::pin(async move {
+            // The statement names the row, so that all clients ask the same node.
+            let found: Option<Counter> = self.select_row(Action::Peek, name, deadline).await?;
+            let time = found.and_then(|row| Uuid::from(row.clock?).get_timestamp());
+            let (seconds, nanos) = time.ok_or_else(|| refused("the row is missing"))?.to_unix();
+            Ok(Duration::new(seconds, nanos))
+        })
+    }
+
+    fn write_ticket<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        ticket: Ticket,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            let (kind, position) = primary_key(name, ticket);
+            let id = Uuid::from_u64_pair(0, nanoseconds(ticket.expiry));
+            let values = (id, kind.as_str(), position.as_str());
+            self.executor.send(Action::WriteTicket, None, &values, None, deadline).await.map(drop)
+        })
+    }
+
+    fn read_expiries<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        ticket: Ticket,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<Duration>> {
+        Box::pin(async move {
+            let (kind, position) = primary_key(name, ticket);
+            let values = (kind.as_str(), position, limit.cast_signed());
+            let rows: Vec<(Uuid,)> =
+                self.executor.read(Action::ReadTickets, None, values, deadline).await?;
+            Ok(rows.iter().map(|(id,)| Duration::from_nanos(id.as_u64_pair().1)).collect())
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_tickets_sort_first_within_their_hour() {
+        let key = |seconds| {
+            let ticket = Ticket { arrival: Duration::from_secs(seconds), expiry: Duration::ZERO };
+            primary_key(&"orders".parse().unwrap(), ticket)
+        };
+        assert_eq!(key(1), ("tickets/0/orders".to_owned(), "ffffffffc46535ff".to_owned()));
+        assert!(key(3599) < key(1));
+        assert_eq!(key(3600).0, "tickets/1/orders");
+    }
+}

@@ -1,0 +1,114 @@
+//! Nobody can block the line, and a client that is alone does not use it.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::future::{join, join_all};
+use lamport_seq::store::{Ticket, WaitingList as _};
+use lamport_seq::testing::simulation::Faults;
+use lamport_seq::{Error, Sequence};
+use tokio::time::{Instant, sleep};
+
+use super::{Coordinator, RESERVATION, RUN, longest_wait, take_ids};
+
+const TICKET_LIFETIME: Duration = Duration::from_secs(3);
+
+/// Returns a client that will join the line, because another has written since it was opened.
+async fn overtaken_client(store: &Coordinator) -> Sequence {
+    let client = store.client(true).await;
+    store.client(true).await.next_id().await.unwrap();
+    client
+}
+
+/// Adds the ticket of a client that never writes the row.
+async fn add_ticket(store: &Coordinator, arrival: Option<Duration>, lifetime: Duration) {
+    let (name, deadline) = ("orders".parse().unwrap(), Instant::now() + RUN);
+    let now = store.list.read_clock(&name, deadline).await.unwrap();
+    let ticket = Ticket { arrival: arrival.unwrap_or(now), expiry: now + lifetime };
+    store.list.write_ticket(&name, ticket, deadline).await.unwrap();
+}
+
+async fn time_of_call(client: &Sequence) -> Duration {
+    let began = Instant::now();
+    client.next_id().await.unwrap();
+    began.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_number_of_dead_clients_causes_one_delay() {
+    for count in [1, 500] {
+        let store = Coordinator::new(1);
+        let client = overtaken_client(&store).await;
+        join_all((0..count).map(|_| add_ticket(&store, None, TICKET_LIFETIME))).await;
+
+        let waited = time_of_call(&client).await;
+        assert!(TICKET_LIFETIME / 2 < waited && waited < TICKET_LIFETIME * 3 / 2, "{waited:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ticket_from_the_future_is_ignored() {
+    let store = Coordinator::new(1);
+    let client = overtaken_client(&store).await;
+    add_ticket(&store, None, Duration::from_secs(3600)).await;
+    assert!(time_of_call(&client).await < 5 * RESERVATION);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_line_that_never_moves_fails_no_call() {
+    let store = Coordinator::new(1);
+    let client = overtaken_client(&store).await;
+    let stay_at_front = async {
+        for _ in 0..12 {
+            add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
+            sleep(TICKET_LIFETIME / 2).await;
+        }
+    };
+    let ((), waited) = join(stay_at_front, time_of_call(&client)).await;
+    assert!(waited > 2 * TICKET_LIFETIME, "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_back_off_if_the_list_fails() {
+    let store = Coordinator::new(1);
+    store.lists.set_faults(Faults { refused: 1000, ..Faults::default() });
+    let clients = join_all((0..16).map(|_| store.client(true))).await;
+
+    let ids = join_all(clients.iter().map(Sequence::next_id)).await;
+    let mut ids: Vec<_> = ids.into_iter().map(Result::unwrap).collect();
+    ids.sort_unstable();
+    assert_eq!(ids, Vec::from_iter(1..=16));
+    assert!(store.lists.happened()["refused"] >= 15);
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_beyond_the_rows_capacity_are_told_that_it_is_busy() {
+    let store = Coordinator::new(1);
+    let mut clients = Vec::new();
+    for _ in 0..100 {
+        clients.push(store.open(false).timeout(Duration::from_secs(3)).await.unwrap());
+    }
+
+    let results = join_all(clients.iter().map(|client| client.reserve(10))).await;
+    let failures: Vec<Error> = results.into_iter().filter_map(Result::err).collect();
+    assert!((1..70).contains(&failures.len()), "{} failures", failures.len());
+    for failure in failures {
+        assert!(!failure.is_unknown(), "{failure}");
+        test_support::assert_contains!(format!("{:#}", anyhow::Error::from(failure)), "is busy");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_is_left_alone_stops_using_the_list() {
+    let store = Coordinator::new(1);
+    let clients = [store.client(true).await, store.client(true).await];
+    longest_wait(&clients).await;
+    take_ids(&clients[0], Duration::ZERO).await;
+
+    // Every request to the list would now be counted.
+    store.lists.set_faults(Faults { refused: 1000, ..Faults::default() });
+    store.peeks.store(0, Ordering::Relaxed);
+    take_ids(&clients[0], Duration::ZERO).await;
+    assert!(store.lists.happened().is_empty());
+    assert_eq!(store.peeks.load(Ordering::Relaxed), 0);
+}
