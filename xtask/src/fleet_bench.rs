@@ -1,11 +1,11 @@
-//! Starts many clients of one sequence at the same moment, and compares that with starting them one
-//! after another.
+//! Starts many clients of one sequence at the same moment, and compares that with giving each
+//! a sequence of its own.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::{fs, io};
 
 use anyhow::{Context as _, ensure};
 use clap::value_parser;
@@ -13,7 +13,8 @@ use scylla::client::session_builder::SessionBuilder;
 
 use crate::{exec, interrupt, out};
 
-const ALLOC: [&str; 5] = ["alloc", "orders", "--range", "--count", "1000"];
+const SHARED: &str = "orders";
+const ALLOC: [&str; 4] = ["alloc", "--range", "--count", "1000"];
 const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(clap::Args)]
@@ -34,23 +35,33 @@ pub(crate) struct Options {
     #[arg(long, value_name = "URL")]
     watermark_store: Option<String>,
     /// The number of processes
-    #[arg(long, default_value_t = 64, value_parser = value_parser!(u16).range(1..=1024))]
+    #[arg(long, default_value_t = 128, value_parser = value_parser!(u16).range(1..=1024))]
     clients: u16,
     /// The number of rounds, in each of which every fleet starts once
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u16).range(1..=100))]
     rounds: u16,
 }
 
-#[derive(Clone, Copy)]
-enum Start {
-    OneAfterAnother,
-    AtOnce,
+/// The sequence that each client uses.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Shared,
+    Own,
+}
+
+impl Target {
+    fn sequence(self, host: u16) -> String {
+        match self {
+            Self::Shared => SHARED.to_owned(),
+            Self::Own => format!("{SHARED}_{host}"),
+        }
+    }
 }
 
 /// One row of the results.
 struct Fleet<'a> {
     label: &'static str,
-    start: Start,
+    target: Target,
     /// The clients are divided equally among these.
     programs: Vec<&'a Path>,
     arguments: Vec<&'static str>,
@@ -77,9 +88,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 fn fleets(options: &Options) -> Vec<Fleet<'_>> {
-    let fleet = |label, start, programs, arguments: &[&'static str]| Fleet {
+    let fleet = |label, target, programs, arguments: &[&'static str]| Fleet {
         label,
-        start,
+        target,
         programs,
         arguments: arguments.to_vec(),
         times: Vec::new(),
@@ -89,18 +100,16 @@ fn fleets(options: &Options) -> Vec<Fleet<'_>> {
     let lseq = options.lseq.as_path();
     let create = [&ALLOC[..], &["--create"]].concat();
     let mut fleets = vec![
-        fleet("`lseq alloc`", Start::OneAfterAnother, vec![lseq], &ALLOC),
-        fleet("`lseq alloc`", Start::AtOnce, vec![lseq], &ALLOC),
-        fleet("`lseq alloc --create`", Start::AtOnce, vec![lseq], &create),
+        fleet("`lseq alloc`", Target::Own, vec![lseq], &ALLOC),
+        fleet("`lseq alloc`", Target::Shared, vec![lseq], &ALLOC),
+        fleet("`lseq alloc --create`", Target::Shared, vec![lseq], &create),
     ];
     if let Some(example) = options.example.as_deref() {
-        fleets.push(fleet("`Client`", Start::OneAfterAnother, vec![example], &[]));
-        fleets.push(fleet("`Client`", Start::AtOnce, vec![example], &[]));
+        fleets.push(fleet("`Client`", Target::Shared, vec![example], &[]));
     }
     if let Some(baseline) = options.baseline.as_deref() {
-        fleets.push(fleet("Baseline", Start::OneAfterAnother, vec![baseline], &ALLOC));
-        fleets.push(fleet("Baseline", Start::AtOnce, vec![baseline], &ALLOC));
-        fleets.push(fleet("Both releases", Start::AtOnce, vec![lseq, baseline], &ALLOC));
+        fleets.push(fleet("Baseline", Target::Shared, vec![baseline], &ALLOC));
+        fleets.push(fleet("Both releases", Target::Shared, vec![lseq, baseline], &ALLOC));
     }
     fleets
 }
@@ -111,7 +120,12 @@ impl Bench<'_> {
         let protection = if watermark_store.is_some() { "independent" } else { "skip-ahead" };
         let init = ["init", "--rf", "3", "--protection", protection];
         exec::capture(self.command(lseq, 0).args(init), SETUP_TIMEOUT)?;
-        exec::capture(self.command(lseq, 0).args(["create", "orders"]), SETUP_TIMEOUT)?;
+        exec::capture(self.command(lseq, 0).args(["create", SHARED]), SETUP_TIMEOUT)?;
+        // Each creation waits for the disks, so they run together.
+        let create = ["create", "--timeout", "5m"];
+        for output in self.run_together(&[lseq], &create, Target::Own)?.0 {
+            ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        }
 
         let mut fleets = fleets(self.options);
         for round in 1..=*rounds {
@@ -122,37 +136,20 @@ impl Bench<'_> {
             }
         }
 
-        out::result(format_args!("| Clients | Start | Succeeded | Median time | Range |"));
+        out::result(format_args!("| Clients | Sequences | Succeeded | Median time | Range |"));
         out::result(format_args!("|---|---|--:|--:|--:|"));
         for fleet in &mut fleets {
             fleet.print(usize::from(*clients));
         }
+        fleets.retain(|fleet| fleet.target == Target::Shared);
         check_unique(fleets.into_iter().flat_map(|fleet| fleet.issued).collect())
     }
 
     /// Runs every client of `fleet` once. A client's failure is a result, not an error.
     fn run_round(&self, fleet: &mut Fleet<'_>) -> anyhow::Result<()> {
-        let clients = fleet.programs.iter().cycle().zip(0..self.options.clients);
-        let runs = clients.map(|(program, host)| {
-            let mut command = self.command(program, host);
-            command.args(&fleet.arguments);
-            move || command.output().with_context(|| format!("cannot run {}", program.display()))
-        });
+        let (outputs, took) = self.run_together(&fleet.programs, &fleet.arguments, fleet.target)?;
+        fleet.times.push(took);
 
-        let began = Instant::now();
-        let outputs: anyhow::Result<Vec<Output>> = match fleet.start {
-            Start::OneAfterAnother => runs.map(|mut run| run()).collect(),
-            Start::AtOnce => thread::scope(|scope| {
-                let threads: Vec<_> = runs.map(|run| scope.spawn(run)).collect();
-                threads
-                    .into_iter()
-                    .map(|run| run.join().ok().context("a thread panicked")?)
-                    .collect()
-            }),
-        };
-        fleet.times.push(began.elapsed());
-
-        let outputs = outputs?;
         if let Some(failed) = outputs.iter().find(|output| !output.status.success()) {
             out::note(format_args!("{}: {}", fleet.label, String::from_utf8_lossy(&failed.stderr)));
         }
@@ -162,6 +159,31 @@ impl Bench<'_> {
             fleet.issued.push(first.parse()?..=last.parse()?);
         }
         Ok(())
+    }
+
+    /// Releases all clients at the same moment. Returns their output, and the time of the slowest.
+    fn run_together(
+        &self,
+        programs: &[&Path],
+        arguments: &[&str],
+        target: Target,
+    ) -> anyhow::Result<(Vec<Output>, Duration)> {
+        // Each process waits for its input to close.
+        let (input, release) = io::pipe()?;
+        let mut children = Vec::new();
+        for (program, host) in programs.iter().cycle().zip(0..self.options.clients) {
+            let mut command = self.command(Path::new("sh"), host);
+            command.args(["-c", r#"read _; exec "$@""#, "sh"]).arg(program);
+            command.args(arguments).arg(target.sequence(host));
+            command.stdin(input.try_clone()?).stdout(Stdio::piped()).stderr(Stdio::piped());
+            children.push(command.spawn().context("cannot start a client")?);
+        }
+
+        let began = Instant::now();
+        drop(release);
+        let outputs =
+            children.into_iter().map(Child::wait_with_output).collect::<Result<_, _>>()?;
+        Ok((outputs, began.elapsed()))
     }
 
     fn command(&self, program: &Path, host: u16) -> Command {
@@ -191,12 +213,9 @@ impl Fleet<'_> {
         self.times.sort();
         let rounds = self.times.len();
         let seconds = |index: usize| self.times[index].as_secs_f64();
-        let start = match self.start {
-            Start::OneAfterAnother => "One after another",
-            Start::AtOnce => "At once",
-        };
+        let sequences = if self.target == Target::Own { clients } else { 1 };
         out::result(format_args!(
-            "| {} | {start} | {} of {} | {:.1} s | {:.1} to {:.1} s |",
+            "| {} | {sequences} | {} of {} | {:.1} s | {:.1} to {:.1} s |",
             self.label,
             self.issued.len(),
             clients * rounds,

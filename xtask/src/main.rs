@@ -115,7 +115,7 @@ enum Soak {
 
 #[derive(Subcommand)]
 enum Bench {
-    /// Start many clients of one sequence at once, and one after another
+    /// Start many clients at once, on one sequence and on one each
     Fleet(fleet_bench::Options),
     /// Measure the memory, speed and metrics of a server under many keys; requires Linux
     Keys(key_bench::Options),
