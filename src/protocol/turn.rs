@@ -20,8 +20,8 @@ pub(super) struct Turn<'a> {
     /// `None` if there is no list, or it has failed during this call.
     list: Option<&'a dyn WaitingList>,
     place: Option<Place<'a>>,
-    /// The longest random delay: the duration of the failed writes, which grows with the number of
-    /// clients that wrote at once.
+    /// The longest random delay. It follows the duration of failed writes, which grows with the
+    /// number of clients that wrote at once.
     backoff: Duration,
 }
 
@@ -38,7 +38,8 @@ impl<'a> Turn<'a> {
 
     /// Records a write that `took` this long to conflict or time out.
     pub(super) fn failed(&mut self, took: Duration) {
-        self.backoff += took;
+        // A delay that kept growing would let the other clients starve this one.
+        self.backoff = self.backoff / 2 + took;
         self.protocol.contention.note_conflict();
     }
 
