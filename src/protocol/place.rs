@@ -63,7 +63,8 @@ impl<'a> Place<'a> {
 
     /// Waits until nobody is ahead, and returns whether that was in time to write by `deadline`.
     pub(super) async fn reach_front(&mut self, deadline: Instant) -> Result<bool, StoreError> {
-        self.poll(deadline).await?;
+        // If the list does not respond, time must remain to write without it.
+        self.poll(halfway_to(deadline)).await?;
         self.wait_for(1, deadline).await?;
         if self.ahead == 1 {
             // Whatever is done during the previous turn shortens this one.
@@ -100,12 +101,11 @@ impl<'a> Place<'a> {
     async fn poll(&mut self, deadline: Instant) -> Result<(), StoreError> {
         let expiry = self.now().saturating_add(LIFETIME);
         if expiry.saturating_sub(self.ticket.expiry) >= RENEWAL_INTERVAL {
-            self.set_expiry(expiry, halfway_to(deadline)).await?;
+            self.set_expiry(expiry, deadline).await?;
         }
 
         let name = self.protocol.name();
-        let expiries =
-            self.list.read_expiries(name, self.ticket, MAX_TICKETS, halfway_to(deadline)).await?;
+        let expiries = self.list.read_expiries(name, self.ticket, MAX_TICKETS, deadline).await?;
 
         // An expiry far in the future comes from a wrong clock or a damaged ticket.
         let valid = self.now()..self.now().saturating_add(2 * LIFETIME);
