@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::Protocol;
 use super::retry::halfway_to;
 use crate::runtime::boxed;
+use crate::runtime::concurrent::join_all;
 use crate::store::{StoreError, Ticket, WaitingList};
 
 /// How long a ticket is valid after it was written, which also limits the length of a turn.
@@ -24,8 +25,8 @@ const MAX_TICKETS: u32 = 64;
 const MIN_PACE: Duration = Duration::from_millis(4);
 /// The highest estimate, so that clients do not sleep through theirs after a stall.
 const MAX_PACE: Duration = Duration::from_millis(40);
-/// How long a finished reservation may be held up by the request that ends its ticket.
-const LEAVE_TIMEOUT: Duration = Duration::from_millis(250);
+/// How long a reservation may be held up by a request that ends a ticket.
+const END_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// One ticket of this client.
 pub(super) struct Place<'a> {
@@ -99,30 +100,42 @@ impl<'a> Place<'a> {
     /// Writes the ticket if that is due, and counts the clients ahead.
     #[boxed]
     async fn poll(&mut self, deadline: Instant) -> Result<(), StoreError> {
+        let name = self.protocol.name();
         let expiry = self.now().saturating_add(LIFETIME);
         if expiry.saturating_sub(self.ticket.expiry) >= RENEWAL_INTERVAL {
-            self.set_expiry(expiry, deadline).await?;
+            self.ticket.expiry = expiry;
+            self.list.write_ticket(name, self.ticket, deadline).await?;
         }
 
-        let name = self.protocol.name();
-        let expiries = self.list.read_expiries(name, self.ticket, MAX_TICKETS, deadline).await?;
+        let earlier = self.list.read_earlier(name, self.ticket, MAX_TICKETS, deadline).await?;
 
         // An expiry far in the future comes from a wrong clock or a damaged ticket.
         let valid = self.now()..self.now().saturating_add(2 * LIFETIME);
-        self.ahead = expiries.iter().map(|expiry| u32::from(valid.contains(expiry))).sum();
+        self.ahead = earlier.iter().map(|other| u32::from(valid.contains(&other.expiry))).sum();
         self.most_ahead = self.most_ahead.max(self.ahead);
+
+        if self.ahead == 0 {
+            // A node's clock stands still after it was set back. Every later client would then wait
+            // again for the tickets that have expired during this wait.
+            let wait = self.ticket.arrival..valid.start;
+            self.end(earlier.into_iter().filter(|other| wait.contains(&other.expiry)).collect())
+                .await;
+        }
         Ok(())
     }
 
-    /// Lets the next client proceed. If the request fails, the ticket expires by itself.
-    #[boxed]
-    pub(super) async fn leave(&mut self) {
-        let request = self.set_expiry(Duration::ZERO, Instant::now() + LIFETIME);
-        drop(timeout(LEAVE_TIMEOUT, request).await);
+    /// Lets the next client proceed.
+    pub(super) async fn leave(&self) {
+        self.end(vec![self.ticket]).await;
     }
 
-    async fn set_expiry(&mut self, expiry: Duration, deadline: Instant) -> Result<(), StoreError> {
-        self.ticket.expiry = expiry;
-        self.list.write_ticket(self.protocol.name(), self.ticket, deadline).await
+    /// Ends `tickets`. If a request fails, its ticket expires by itself.
+    #[boxed]
+    async fn end(&self, tickets: Vec<Ticket>) {
+        let writes = tickets.into_iter().map(|ticket| {
+            let ended = Ticket { expiry: Duration::ZERO, ..ticket };
+            self.list.write_ticket(self.protocol.name(), ended, Instant::now() + LIFETIME)
+        });
+        drop(timeout(END_TIMEOUT, join_all(writes)).await);
     }
 }

@@ -84,7 +84,7 @@ impl<'a> Turn<'a> {
 
     /// Gives up the client's place, if it has one.
     pub(super) async fn leave(&mut self) {
-        if let Some(mut place) = self.place.take() {
+        if let Some(place) = self.place.take() {
             place.leave().await;
         }
     }

@@ -27,14 +27,14 @@ pub trait WaitingList: Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, ()>;
 
-    /// Returns the expiry of up to `limit` tickets that precede `ticket`, nearest first.
-    fn read_expiries<'a>(
+    /// Returns up to `limit` tickets that precede `ticket`, nearest first.
+    fn read_earlier<'a>(
         &'a self,
         name: &'a SequenceName,
         ticket: Ticket,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<Duration>>;
+    ) -> StoreFuture<'a, Vec<Ticket>>;
 }
 
 /// A client's entry in a waiting list. Its times are those of the list's clock.

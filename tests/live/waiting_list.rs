@@ -28,6 +28,6 @@ async fn live_waiting_list_returns_the_nearest_earlier_tickets() {
     for (arrival, expiry) in [(3, 30), (1, 10), (5, 50), (2, 20), (4, 40), (2, 0)] {
         store.write_ticket(&name, ticket(arrival, expiry), deadline).await.unwrap();
     }
-    let found = store.read_expiries(&name, ticket(4, 40), 2, deadline).await.unwrap();
-    assert_eq!(found, [30, 0].map(Duration::from_secs));
+    let found = store.read_earlier(&name, ticket(4, 40), 2, deadline).await.unwrap();
+    assert_eq!(found, [ticket(3, 30), ticket(2, 0)]);
 }

@@ -373,15 +373,12 @@ impl Action {
             Self::WriteNotice => {
                 format!("UPDATE {table} SET id = ? WHERE kind = ? AND name = ?")
             }
-            Self::ListNotices => {
+            Self::ListNotices | Self::ReadTickets => {
                 format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
             }
 
             Self::WriteTicket => {
                 format!("UPDATE {table} USING TTL 86400 SET id = ? WHERE kind = ? AND name = ?")
-            }
-            Self::ReadTickets => {
-                format!("SELECT id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
             }
 
             // Records are informational, so this write needs no condition (S9).

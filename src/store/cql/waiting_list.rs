@@ -23,6 +23,11 @@ fn primary_key(row: &SequenceName, ticket: Ticket) -> (String, String) {
     (format!("tickets/{hour}/{}", row.as_str()), format!("{position:016x}"))
 }
 
+fn decode(position: &str, id: Uuid) -> Option<Ticket> {
+    let arrival = Duration::from_nanos(u64::MAX - u64::from_str_radix(position, 16).ok()?);
+    Some(Ticket { arrival, expiry: Duration::from_nanos(id.as_u64_pair().1) })
+}
+
 fn nanoseconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
@@ -56,19 +61,19 @@ impl WaitingList for CqlStore {
         })
     }
 
-    fn read_expiries<'a>(
+    fn read_earlier<'a>(
         &'a self,
         name: &'a SequenceName,
         ticket: Ticket,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<Duration>> {
+    ) -> StoreFuture<'a, Vec<Ticket>> {
         Box::pin(async move {
             let (kind, position) = primary_key(name, ticket);
             let values = (kind.as_str(), position, limit.cast_signed());
-            let rows: Vec<(Uuid,)> =
+            let rows: Vec<(String, Uuid)> =
                 self.executor.read(Action::ReadTickets, None, values, deadline).await?;
-            Ok(rows.iter().map(|(id,)| Duration::from_nanos(id.as_u64_pair().1)).collect())
+            Ok(rows.iter().filter_map(|(position, id)| decode(position, *id)).collect())
         })
     }
 }

@@ -71,18 +71,22 @@ impl WaitingList for SimulatedConnection {
         })
     }
 
-    fn read_expiries<'a>(
+    fn read_earlier<'a>(
         &'a self,
         name: &'a SequenceName,
         ticket: Ticket,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<Duration>> {
+    ) -> StoreFuture<'a, Vec<Ticket>> {
         let name = name.clone();
         self.call(deadline, move |servers| async move {
             let mut state = lock(&servers.lists.0);
             let earlier = state.tickets.entry(name).or_default().range(..ticket.arrival);
-            Ok(earlier.rev().take(limit as usize).map(|(_, expiry)| *expiry).collect())
+            Ok(earlier
+                .rev()
+                .take(limit as usize)
+                .map(|(&arrival, &expiry)| Ticket { arrival, expiry })
+                .collect())
         })
     }
 }

@@ -46,6 +46,20 @@ async fn any_number_of_dead_clients_causes_one_delay() {
     }
 }
 
+/// Cassandra's `now()` stands still after the node's clock was set back, so nothing would expire.
+#[tokio::test(start_paused = true)]
+async fn the_ticket_of_a_dead_client_is_ended_for_later_ones() {
+    let store = Coordinator::new(1);
+    let client = overtaken_client(&store).await;
+    add_ticket(&store, None, TICKET_LIFETIME).await;
+    client.next_id().await.unwrap();
+
+    let name = "orders".parse().unwrap();
+    let last = Ticket { arrival: Duration::MAX, expiry: Duration::ZERO };
+    let tickets = store.list.read_earlier(&name, last, 10, Instant::now() + RUN).await.unwrap();
+    assert_eq!(Vec::from_iter(tickets.iter().map(|ticket| ticket.expiry)), [Duration::ZERO; 2]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_ticket_from_the_future_is_ignored() {
     let store = Coordinator::new(1);
