@@ -14,6 +14,9 @@ use crate::error::Error;
 use crate::runtime::boxed;
 use crate::store::{Row, StoreError, WaitingList};
 
+/// The most that earlier failures add to the backoff. With more, other clients can starve this one.
+const MAX_GROWTH: Duration = Duration::from_millis(500);
+
 /// Decides when the attempts of one call may write.
 pub(super) struct Turn<'a> {
     protocol: &'a Protocol,
@@ -38,8 +41,10 @@ impl<'a> Turn<'a> {
 
     /// Records a write that `took` this long to conflict or time out.
     pub(super) fn failed(&mut self, took: Duration) {
-        // A delay that kept growing would let the other clients starve this one.
-        self.backoff = self.backoff / 2 + took;
+        // A long delay at the front of the line would hold up everybody behind.
+        let is_in_line = self.list.is_some() && self.place.is_some();
+        let growth = if is_in_line { Duration::ZERO } else { (self.backoff * 2).min(MAX_GROWTH) };
+        self.backoff = took + growth;
         self.protocol.contention.note_conflict();
     }
 
