@@ -3,17 +3,19 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use super::Protocol;
 use crate::error::{CONTENTION_HINT, Error};
 use crate::runtime::{Tag, lock};
-use crate::store::{Row, StoreError};
+use crate::store::{Row, StoreError, Ticket};
 
 /// How long a client expects contention after the last sign of it. The last winner meets no
 /// conflict, and would otherwise keep writing ahead of those who wait.
 const MEMORY: Duration = Duration::from_secs(5);
+/// How long a slow waiting list may delay the opening of a sequence.
+const LOOK_TIMEOUT: Duration = Duration::from_millis(250);
 /// A key is busy if its client pauses for less than this between two reservations.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 /// The longest that contention can delay a transaction. Cassandra gives up after at most 1.8 s by
@@ -95,13 +97,27 @@ impl Protocol {
     }
 
     /// Makes even the first write wait for a turn if `row` was written while this client was
-    /// starting. A wrong clock can only add or omit that wait.
-    pub(super) fn note_write_during_start(&self, row: &Row) {
+    /// starting, or if others are waiting for it. A wrong clock can only add or omit that wait.
+    pub(super) async fn look_for_other_clients(&self, row: &Row, deadline: Instant) {
         let Some(written_us) = row.written.and_then(|written| written.value_us) else { return };
         let written = Duration::from_micros(written_us.try_into().unwrap_or(0));
-        if self.handle.clock().time_of_day().abs_diff(written) < self.handle.age().min(MEMORY) {
+        let age = self.handle.clock().time_of_day().abs_diff(written);
+        if age >= MEMORY || row.timestamp.node.is_nil() {
+            return;
+        }
+
+        // A command in a loop sees only its predecessor's write, and would pass the line each time.
+        if age < self.handle.age() || self.has_waiting_client(written, deadline).await {
             self.note_write(row.timestamp.node);
         }
+    }
+
+    /// Returns whether the latest ticket was still valid when the row was `written`.
+    async fn has_waiting_client(&self, written: Duration, deadline: Instant) -> bool {
+        let Some(list) = self.store.waiting_list() else { return false };
+        let end = Ticket { arrival: written + MEMORY, expiry: Duration::ZERO };
+        let latest = timeout(LOOK_TIMEOUT, list.read_earlier(self.name(), end, 1, deadline)).await;
+        matches!(latest, Ok(Ok(tickets)) if tickets.iter().any(|ticket| ticket.expiry > written))
     }
 
     /// Returns the error for a reservation that other clients are holding up, if they are.

@@ -49,7 +49,7 @@ impl Protocol {
 
         let row = self.state.check_read(known.as_ref(), Some(row))?;
         if known.is_none() {
-            self.note_write_during_start(&row);
+            self.look_for_other_clients(&row, deadline).await;
         }
         if row.is_per_key() && !self.repairs() {
             self.check_recent_keys(deadline).await?;
