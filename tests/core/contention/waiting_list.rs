@@ -57,7 +57,8 @@ async fn the_ticket_of_a_dead_client_is_ended_for_later_ones() {
     let name = "orders".parse().unwrap();
     let last = Ticket { arrival: Duration::MAX, expiry: Duration::ZERO };
     let tickets = store.list.read_earlier(&name, last, 10, Instant::now() + RUN).await.unwrap();
-    assert_eq!(Vec::from_iter(tickets.iter().map(|ticket| ticket.expiry)), [Duration::ZERO; 2]);
+    let expiries: Vec<_> = tickets.iter().map(|ticket| ticket.expiry).collect();
+    assert_eq!(expiries, [Duration::ZERO; 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,7 +92,7 @@ async fn clients_back_off_if_the_list_fails() {
     let ids = join_all(clients.iter().map(Sequence::next_id)).await;
     let mut ids: Vec<_> = ids.into_iter().map(Result::unwrap).collect();
     ids.sort_unstable();
-    assert_eq!(ids, Vec::from_iter(1..=16));
+    assert_eq!(ids, (1..=16).collect::<Vec<_>>());
     assert!(store.lists.happened()["refused"] >= 15);
 }
 
