@@ -115,8 +115,8 @@ impl<'a> Place<'a> {
         self.most_ahead = self.most_ahead.max(self.ahead);
 
         if self.ahead == 0 {
-            // A node's clock stands still after it was set back. Every later client would then wait
-            // again for the tickets that have expired during this wait.
+            // Cassandra's `now()` does not advance after the node's clock was set back. Every later
+            // client would then wait again for the tickets that have expired during this wait.
             let wait = self.ticket.arrival..valid.start;
             self.end(earlier.into_iter().filter(|other| wait.contains(&other.expiry)).collect())
                 .await;

@@ -22,7 +22,8 @@ async fn overtaken_client(store: &Coordinator) -> Sequence {
 
 /// Adds the ticket of a client that never writes the row.
 async fn add_ticket(store: &Coordinator, arrival: Option<Duration>, lifetime: Duration) {
-    let (name, deadline) = ("orders".parse().unwrap(), Instant::now() + RUN);
+    let name = "orders".parse().unwrap();
+    let deadline = Instant::now() + RUN;
     let now = store.list.read_clock(&name, deadline).await.unwrap();
     let ticket = Ticket { arrival: arrival.unwrap_or(now), expiry: now + lifetime };
     store.list.write_ticket(&name, ticket, deadline).await.unwrap();
@@ -46,7 +47,7 @@ async fn any_number_of_dead_clients_causes_one_delay() {
     }
 }
 
-/// Cassandra's `now()` stands still after the node's clock was set back, so nothing would expire.
+/// Cassandra's `now()` does not advance after the node's clock was set back, so nothing expires.
 #[tokio::test(start_paused = true)]
 async fn the_ticket_of_a_dead_client_is_ended_for_later_ones() {
     let store = Coordinator::new(1);
