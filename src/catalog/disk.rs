@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{Catalog, skipping};
 use crate::error::Error;
-use crate::evidence::{POLL_INTERVAL, POLL_TIMEOUT};
+use crate::evidence::{Extent, POLL_INTERVAL, POLL_TIMEOUT};
 use crate::runtime::boxed;
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 
@@ -80,13 +80,12 @@ fn may_have_crashed(before: &Nodes, after: &Nodes, elapsed: Duration) -> bool {
     let uptime = |node: NodeStatus| u64::try_from(node.seen - node.started + 1).unwrap_or(0);
     let has_run_throughout =
         |id: &Uuid| status(after, id).is_some_and(|node| uptime(node) >= elapsed.as_secs());
-    let interrupted: Vec<Uuid> =
-        after.all.keys().copied().filter(|id| !has_run_throughout(id)).collect();
+    let interrupted = after.all.keys().copied().filter(|id| !has_run_throughout(id)).collect();
 
-    interrupted.iter().any(|id| {
-        let was_seen_running = status(before, id).is_some() || status(after, id).is_some();
-        let shares_rows = |other: &Uuid| after.share_rows(*id, *other);
-        was_seen_running && (after.replicas < 2 || interrupted.iter().any(shares_rows))
+    let was_seen_running = |id: &Uuid| status(before, id).is_some() || status(after, id).is_some();
+    Extent::Store.groups(after).iter().any(|group| {
+        group.count(&interrupted) >= group.limit
+            && group.nodes.intersection(&interrupted).any(was_seen_running)
     })
 }
 

@@ -11,11 +11,14 @@ use tokio::time::{Instant, timeout};
 use super::disk::{await_sync, log_wait, not_on_disk};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
-use crate::evidence::{Access, Era, NotOnDisk};
+use crate::evidence::{Access, Era, Losses, NotOnDisk};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, boxed};
 use crate::store::Row;
 use crate::values::SequenceName;
+
+/// How long a command works on the skips of other sequences, at least, before it reserves.
+const TIME_FOR_OTHERS: Duration = Duration::from_secs(2);
 
 /// Shows that no skip was due when an operation began.
 pub(crate) struct Admission {
@@ -42,12 +45,15 @@ pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(),
     }
 
     if let Admission { era: Some(_), delay, .. } = enter_for(catalog, Some(name)).await? {
+        let guard = catalog.store.guard();
+        // The skips cannot end while the replicas of some rows do not respond.
+        let can_finish = |losses: Losses| losses.is_complete && !guard.is_settled(&losses);
         let all = async {
-            while catalog.store.guard().may_skip_soon() {
-                catalog.store.guard().changed().await;
+            while guard.losses().is_some_and(can_finish) {
+                guard.changed().await;
             }
         };
-        drop(timeout(delay / 4, all).await);
+        drop(timeout(TIME_FOR_OTHERS.max(delay / 4), all).await);
     }
     Ok(())
 }
@@ -88,7 +94,12 @@ pub(crate) async fn enter_for(
             Err(error) => error,
         };
 
-        if skip_began.is_none() && guard.losses().is_some_and(|losses| losses.count > 0) {
+        let is_skip_due = |losses: Losses| match name {
+            _ if losses.count == 0 => false,
+            Some(name) => !guard.is_released(name),
+            None => !guard.is_settled(&losses),
+        };
+        if skip_began.is_none() && guard.losses().is_some_and(is_skip_due) {
             skip_began = Some(Instant::now());
             tracing::warn!(
                 target: "lamport_seq::watermarks", wait_seconds = guard.sync_time().as_secs(),

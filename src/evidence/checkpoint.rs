@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::guard::{Era, Guard, POLL_INTERVAL, POLL_TIMEOUT, View};
+use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, View};
 use super::journal::{Checkpoint, Kind, name_of};
+use super::losses::Era;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
@@ -88,7 +89,7 @@ impl SyncProgress {
     /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier
     /// ones.
     pub(super) fn latest_on_disk(&mut self, era: Era, view: &View) -> Option<i64> {
-        self.pending.retain(|confirmed| confirmed.era == era);
+        self.pending.retain(|confirmed| confirmed.era.number == era.number);
         let latest = self.pending.iter().rposition(|confirmed| view.is_synced(confirmed.time))?;
         self.pending.drain(..latest);
         Some(self.pending[0].value)
@@ -239,6 +240,21 @@ impl Guard {
             self.save_checkpoint(name, row, synced, &view).await;
         }
         synced
+    }
+
+    /// Returns whether the checkpoint shows that the confirmed `row` is on disk. If not, makes it
+    /// the pending value, so that a later client need not wait for it if this one exits.
+    #[boxed]
+    pub(crate) async fn is_on_disk(&self, era: Era, name: &SequenceName, row: &Row) -> bool {
+        let Some(checkpoint) = self.read_checkpoint(name, row).await else { return false };
+        let Some(view) = self.view(era) else { return false };
+
+        let OnDisk { value, has_pending } = checkpoint.on_disk(&view);
+        if !has_pending && has_reached(row, value) {
+            self.raise_synced(name, row, value);
+            self.save_checkpoint(name, row, value, &view).await;
+        }
+        value == row.timestamp.value
     }
 
     /// Waits until the writes so far are on disk, and records that for `rows`.

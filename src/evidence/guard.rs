@@ -4,6 +4,7 @@
 //! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
 //! only if that [is still current](Guard::is_current) at its end. Automatic recovery asks for the
 //! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
+//! A sequence whose own replicas had no loss needs no release (S42).
 //!
 //! `protocol/protection/skip.rs` explains why this prevents duplicates.
 
@@ -18,12 +19,13 @@ use uuid::Uuid;
 
 use super::checkpoint::SyncProgress;
 use super::declaration::refused;
+use super::losses::{Era, Losses, LostRows};
 use super::reachability::UNREACHABLE_HINT;
-use super::restarts::Restarts;
+use super::restarts::{Finding, Restarts};
 use super::{Declaration, Durability, Locations};
 use crate::error::Suggestion;
 use crate::runtime::{self, Clock, TIMEOUT, lock};
-use crate::store::{NodeStatus, Nodes, Silence, StoreError, StoreErrorKind};
+use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
 use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
@@ -46,36 +48,12 @@ pub(crate) enum Method {
     Claims,
 }
 
-/// The possible losses that a handle has seen so far.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Losses {
-    pub(crate) count: u64,
-    pub(crate) era: Era,
-    /// When the latest one ended, on a node's clock.
-    pub(crate) at: i64,
-    /// The nodes since then.
-    pub(crate) nodes: BTreeMap<Uuid, NodeStatus>,
+/// What other clients have recorded in the journal, as far as it is new to this one.
+pub(super) struct Recorded {
+    pub(super) start_times: BTreeMap<Uuid, NodeStatus>,
+    /// The checksum of a ring (S42).
+    pub(super) ring: Option<Uuid>,
 }
-
-impl Losses {
-    /// How many seconds another client's view of the nodes may be ahead of this one's.
-    const MAX_LEAD: i64 = 60;
-
-    /// Returns the time that identifies a skip for these losses. No client's clock affects it.
-    pub(crate) fn time_of_skip(&self) -> i64 {
-        self.nodes.values().map(|node| node.started).fold(self.at, i64::max)
-    }
-
-    /// Returns whether a skip with this time was made after the latest loss.
-    pub(crate) fn is_covered_by(&self, time: i64) -> bool {
-        let now = self.nodes.values().map(|node| node.seen).fold(self.at, i64::max);
-        (self.at..=now + Self::MAX_LEAD).contains(&time)
-    }
-}
-
-/// Identifies the time between two possible losses, or changes of the method.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Era(u64);
 
 /// A poll to which enough nodes have responded to rule out an unnoticed loss.
 #[derive(Clone, Copy, Debug)]
@@ -88,6 +66,8 @@ pub(super) struct View {
     pub(super) disturbed: i64,
     /// How long an acknowledged write may take to reach the disks.
     pub(super) sync_time: Duration,
+    /// The checksum of its ring.
+    ring: Option<Uuid>,
 }
 
 impl View {
@@ -119,30 +99,98 @@ pub(crate) struct Guard {
 struct State {
     /// The method that the other fields belong to.
     method: Option<Method>,
-    era: Era,
+    /// The number of the current era.
+    era: u64,
     restarts: Restarts,
     latest_poll: Option<Nodes>,
     view: Option<View>,
+    /// The rows that `view` does not cover.
+    unwatched: BTreeSet<Rows>,
+    /// The latest view that covered all rows.
+    complete_view: Option<View>,
     /// Why the nodes cannot be watched.
     refusal: Option<StoreError>,
+    /// Why automatic recovery cannot release the sequences.
+    obstacle: Option<StoreError>,
     /// How far each sequence is on disk (S33).
     synced: BTreeMap<SequenceName, SyncProgress>,
     /// When each sequence last began to wait for the disk.
     waits: BTreeMap<SequenceName, Instant>,
     losses: u64,
     loss_time: i64,
+    /// The rows that have had a loss since all sequences were last dealt with.
+    lost: Arc<LostRows>,
     /// The number of losses after which all sequences were dealt with.
     settled: Option<u64>,
-    /// The sequences that were dealt with after the latest loss.
+    /// The sequences that were dealt with after their latest loss.
     released: BTreeSet<SequenceName>,
     /// How often callers have asked for each sequence that was not available.
     wanted: BTreeMap<SequenceName, u64>,
 }
 
 impl State {
+    /// Returns the current era, for this sequence or for all.
+    fn era_of(&self, name: Option<&SequenceName>) -> Era {
+        let ring = self.restarts.ring.as_ref();
+        Era { number: self.era, row: ring.zip(name).map(|(ring, name)| ring.token_of(name)) }
+    }
+
     /// Returns whether all sequences have been dealt with since the latest loss.
     fn is_settled(&self) -> bool {
         self.settled == Some(self.losses)
+    }
+
+    /// Returns whether no skip is due for this sequence, or for any.
+    fn is_released(&self, name: Option<&SequenceName>) -> bool {
+        // Without any loss, sequences wait for the first record of the start times instead.
+        let is_spared = || self.losses > 0 && self.lost.latest(self.era_of(name).row).is_none();
+        self.is_settled() || name.is_some_and(|name| self.released.contains(name) || is_spared())
+    }
+
+    /// Begins a new era, which invalidates the reservations in flight. The affected sequences must
+    /// be dealt with again, even if they were released after an earlier loss.
+    fn add_loss(&mut self, lost: &LostRows, time: i64) {
+        self.losses += 1;
+        self.loss_time = self.loss_time.max(time);
+        self.era += 1;
+        Arc::make_mut(&mut self.lost).add_all(lost);
+
+        let mut released = std::mem::take(&mut self.released);
+        released.retain(|name| lost.latest(self.era_of(Some(name)).row).is_none());
+        self.released = released;
+    }
+
+    /// Renews the view for the rows of which enough replicas have responded to rule out another
+    /// loss.
+    fn renew_view(&mut self, nodes: &Nodes, unwatched: BTreeSet<Rows>, requested: Duration) {
+        if unwatched.iter().any(Rows::is_all) {
+            return;
+        }
+
+        let known = || self.restarts.known.values();
+        let period = known().map(|node| node.sync_period).max().unwrap_or_default();
+        self.view = Some(View {
+            requested,
+            time: known().map(|node| node.seen).fold(0, i64::max),
+            disturbed: known().map(|node| node.started).fold(self.loss_time, i64::max),
+            // Cassandra stops acknowledging writes if a sync is late by half of its period.
+            sync_time: period * 3 / 2,
+            ring: nodes.ring_checksum(),
+        });
+
+        if unwatched.is_empty() {
+            self.complete_view = self.view;
+        }
+        self.unwatched = unwatched;
+    }
+
+    /// Returns the latest view that covers this row, or all rows.
+    fn view_of(&self, row: Option<Token>) -> Option<View> {
+        let is_unwatched = self.unwatched.iter().any(|rows| rows.may_include(row));
+        let view = if is_unwatched { self.complete_view } else { self.view };
+        // A restart that may yet count as a loss also invalidates the views before it. Automatic
+        // recovery would otherwise record its start time as dealt with.
+        view.filter(|_| !self.restarts.is_undecided(row))
     }
 
     /// Explains why there is no recent view.
@@ -153,14 +201,25 @@ impl State {
         let Some(poll) = poll.filter(|_| !self.restarts.doubted.is_empty()) else {
             return waiting(TOO_FEW);
         };
-        let hint = if poll.silence == Silence::Down {
-            "the cluster reports those nodes as down; start them, or allow a timeout of a minute \
-             so that the sequences can skip ahead and continue without them"
-        } else {
-            UNREACHABLE_HINT
+        let hint = match poll.silence {
+            Silence::Down if self.restarts.can_skip_silent_nodes => {
+                "the cluster reports those nodes as down; start them, or allow a timeout of a \
+                 minute so that the sequences can skip ahead and continue without them"
+            }
+            Silence::Down => "the cluster reports those nodes as down; start them",
+            _ => UNREACHABLE_HINT,
         };
         let addresses = poll.silent_addresses.join(", ");
         waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
+    }
+
+    /// Explains why a sequence is not released yet.
+    fn lack_of_release(&self) -> StoreError {
+        match &self.obstacle {
+            Some(obstacle) => obstacle.clone(),
+            None if self.losses == 0 => waiting("the nodes' start times are not recorded yet"),
+            None => waiting("the cluster may have lost writes, and is being recovered"),
+        }
     }
 }
 
@@ -249,7 +308,7 @@ impl Guard {
     /// Forgets the nodes, because automatic recovery starts over with `method`.
     pub(crate) fn reset(&self, method: Option<Method>) {
         let mut state = lock(&self.state);
-        *state = State { method, era: Era(state.era.0 + 1), ..State::default() };
+        *state = State { method, era: state.era + 1, ..State::default() };
     }
 
     /// Waits for a new view or the release of all sequences, but no longer than a [`TICK`].
@@ -262,8 +321,9 @@ impl Guard {
         let end = deadline.min(Instant::now() + POLL_TIMEOUT);
         while self.watches() {
             let changed = self.changes.notified();
-            let is_pending =
-                self.demand_view(&lock(&self.state)).is_err_and(|error| error.is_transient());
+            self.demand.notify_one();
+            let view = self.check_any_view(&lock(&self.state));
+            let is_pending = view.is_err_and(|error| error.is_transient());
             if !is_pending || timeout_at(end, changed).await.is_err() {
                 return;
             }
@@ -277,18 +337,18 @@ impl Guard {
             return Ok(None);
         }
         let state = lock(&self.state);
-        self.demand_view(&state)?;
+        let era = state.era_of(name);
+        self.demand_view(&state, era.row)?;
 
-        let is_settled = state.is_settled();
-        let is_released = name.is_some_and(|name| state.released.contains(name));
-        if state.method == Some(Method::Skip) && !is_settled && !is_released {
+        if state.method == Some(Method::Skip) && !state.is_released(name) {
+            let error = state.lack_of_release();
             drop(state);
             if let Some(name) = name {
                 self.want(name);
             }
-            return Err(waiting("the cluster may have lost writes, and is being recovered"));
+            return Err(error);
         }
-        Ok(Some(state.era))
+        Ok(Some(era))
     }
 
     /// Tells automatic recovery that a caller waits for this sequence.
@@ -313,7 +373,7 @@ impl Guard {
 
         let needs_consent =
             self.locations.declaration() == Declaration::Skip { allows_keys: false };
-        if needs_consent && !self.demand_view(&lock(&self.state))?.sync_time.is_zero() {
+        if needs_consent && !self.demand_view(&lock(&self.state), None)?.sync_time.is_zero() {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
                 format!(
@@ -329,41 +389,50 @@ impl Guard {
     /// Returns whether `era` still lasts. Fails while no recent view can rule out a loss (S24).
     pub(crate) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
         let state = lock(&self.state);
-        if state.era != era {
+        if state.era != era.number {
             return Ok(false);
         }
-        self.demand_view(&state)?;
+        self.demand_view(&state, era.row)?;
         Ok(true)
     }
 
     /// Returns whether `era` is already known to have ended.
     pub(crate) fn is_outdated(&self, era: Era) -> bool {
-        lock(&self.state).era != era
+        lock(&self.state).era != era.number
     }
 
     /// Returns the current view, if it confirms `era`.
     pub(super) fn view(&self, era: Era) -> Option<View> {
         let state = lock(&self.state);
-        self.demand_view(&state).ok().filter(|_| state.era == era)
+        self.demand_view(&state, era.row).ok().filter(|_| state.era == era.number)
     }
 
     /// Like [`check_view`](Self::check_view), but also asks for the next poll. The view therefore
     /// stays recent for as long as a caller keeps asking.
-    fn demand_view(&self, state: &State) -> Result<View, StoreError> {
+    fn demand_view(&self, state: &State, row: Option<Token>) -> Result<View, StoreError> {
         self.demand.notify_one();
-        self.check_view(state)
+        self.check_view(state, row)
     }
 
-    fn check_view(&self, state: &State) -> Result<View, StoreError> {
+    /// Returns a recent view that covers this row, or all rows.
+    fn check_view(&self, state: &State, row: Option<Token>) -> Result<View, StoreError> {
+        self.check_age(state, state.view_of(row))
+    }
+
+    /// Returns a recent view that covers at least some rows.
+    fn check_any_view(&self, state: &State) -> Result<View, StoreError> {
+        let is_partial = !state.unwatched.is_empty();
+        self.check_age(state, if is_partial { state.view } else { state.view_of(None) })
+    }
+
+    fn check_age(&self, state: &State, view: Option<View>) -> Result<View, StoreError> {
         if let Some(refusal) = &state.refusal {
             return Err(refusal.clone());
         }
 
         let is_recent =
             |view: View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
-        // A restart that may yet count as a loss also invalidates the views before it. Automatic
-        // recovery would otherwise record its start time as dealt with.
-        match state.view.filter(|_| !state.restarts.is_undecided()) {
+        match view {
             Some(view) if is_recent(view) && state.method == self.method() => Ok(view),
             _ => Err(state.lack_of_view()),
         }
@@ -399,10 +468,11 @@ impl Guard {
         apply(lock(&self.state).synced.entry(name.clone()).or_default())
     }
 
-    /// Returns the latest view, however old it is. It suffices only for estimates.
-    pub(super) fn latest_view(&self) -> Option<(Era, View)> {
+    /// Returns the latest view of a sequence, however old it is. It suffices only for estimates.
+    pub(super) fn latest_view(&self, name: &SequenceName) -> Option<(Era, View)> {
         let state = lock(&self.state);
-        state.view.map(|view| (state.era, view))
+        let era = state.era_of(Some(name));
+        state.view_of(era.row).map(|view| (era, view))
     }
 
     /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.
@@ -428,7 +498,7 @@ impl Guard {
     /// idle client cannot rule that out shortly before its next one.
     pub(crate) fn may_skip_soon(&self) -> bool {
         let state = lock(&self.state);
-        self.skips() && (!state.is_settled() || self.check_view(&state).is_err())
+        self.skips() && (!state.is_settled() || self.check_view(&state, None).is_err())
     }
 
     pub(super) fn skips(&self) -> bool {
@@ -447,55 +517,50 @@ impl Guard {
         self.changes.notify_waiters();
     }
 
+    /// Says why automatic recovery cannot proceed without help, or that it has tried without such a
+    /// failure. The sequences that wait for it fail with this error.
+    pub(crate) fn set_obstacle(&self, obstacle: Option<StoreError>) {
+        lock(&self.state).obstacle = obstacle;
+    }
+
     /// Processes a poll of the nodes that was `requested` at that time, and wakes the callers that
-    /// wait for one. Nodes that are new to this client are compared with the start times that are
-    /// `recorded` in the journal.
-    pub(super) fn observe(
-        &self,
-        nodes: &Nodes,
-        recorded: BTreeMap<Uuid, NodeStatus>,
-        requested: Duration,
-    ) {
+    /// wait for one. Whatever is new to this client is compared with what is `recorded`.
+    pub(super) fn observe(&self, nodes: &Nodes, recorded: Recorded, requested: Duration) {
         let mut state = lock(&self.state);
         state.refusal = None;
         state.latest_poll = Some(nodes.clone());
-        for (id, status) in recorded {
-            // Never replace what this client has seen itself. If its polling task was restarted,
-            // the journal may by now have a node's restart that this client has yet to count as a
-            // loss.
+
+        // Never replace what this client has seen itself. If its polling task was restarted, the
+        // journal may by now have a node's restart that this client has yet to count as a loss.
+        for (id, status) in recorded.start_times {
             state.restarts.known.entry(id).or_insert(status);
         }
-
-        let finding = state.restarts.observe(nodes, requested);
-        if let Some(time) = finding.loss {
-            // Writes may have been lost. A new era invalidates the reservations in flight, and the
-            // sequences that were released after the previous loss must be dealt with again.
-            state.losses += 1;
-            state.loss_time = time;
-            state.era.0 += 1;
-            state.released.clear();
+        if state.restarts.ring.is_none() {
+            state.restarts.recorded_ring = recorded.ring;
         }
 
-        // Reservations rely on the view, so it is renewed only if enough nodes have responded to
-        // rule out another loss.
-        if finding.is_conclusive {
-            let known = || state.restarts.known.values();
-            let period = known().map(|node| node.sync_period).max().unwrap_or_default();
-            let time = known().map(|node| node.seen).fold(0, i64::max);
-            let disturbed = known().map(|node| node.started).fold(state.loss_time, i64::max);
-            // Cassandra stops acknowledging writes if a sync is late by half of its period.
-            state.view = Some(View { requested, time, disturbed, sync_time: period * 3 / 2 });
+        let Finding { lost, unwatched } = state.restarts.observe(nodes, requested);
+        let loss_time = lost.latest(None);
+        if let Some(time) = loss_time {
+            state.add_loss(&lost, time);
         }
+        state.renew_view(nodes, unwatched, requested);
         drop(state);
 
         self.changes.notify_waiters();
-        if finding.loss.is_some() {
+        if loss_time.is_some() {
             let location = self.locations.store.location();
             tracing::warn!(location, "nodes were down together, so writes may have been lost");
         }
     }
 
-    /// Returns the losses so far, or `None` while a further one cannot be ruled out.
+    /// Notes that the journal has this checksum of the ring. From the next poll on, only a row's
+    /// own replicas can make it wait or skip (S42).
+    pub(crate) fn set_recorded_ring(&self, checksum: Uuid) {
+        lock(&self.state).restarts.recorded_ring = Some(checksum);
+    }
+
+    /// Returns the losses so far, or `None` while a further one cannot be ruled out for any row.
     pub(crate) fn losses(&self) -> Option<Losses> {
         let state = lock(&self.state);
         // S34: a change of protection fails after a new loss, and leaves it to the old protection.
@@ -506,15 +571,21 @@ impl Guard {
         }
 
         let is_known = if self.watches() {
-            self.check_view(&state).is_ok()
+            self.check_any_view(&state).is_ok()
         } else {
             state.method == self.method()
         };
+        let complete_view = self.check_view(&state, None).ok();
+        let ring = complete_view.and_then(|view| view.ring);
         is_known.then(|| Losses {
             count: state.losses,
-            era: state.era,
+            era: state.era_of(None),
             at: state.loss_time,
             nodes: state.restarts.known.clone(),
+            is_complete: complete_view.is_some(),
+            new_ring: ring.filter(|_| ring != state.restarts.recorded_ring),
+            rows: state.lost.clone(),
+            ring: state.restarts.ring.clone(),
         })
     }
 
@@ -523,8 +594,7 @@ impl Guard {
     }
 
     pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
-        let state = lock(&self.state);
-        state.is_settled() || state.released.contains(name)
+        lock(&self.state).is_released(Some(name))
     }
 
     /// Lets reservations of these sequences continue after `losses`. Returns `false`, and does
@@ -543,6 +613,7 @@ impl Guard {
         let mut state = lock(&self.state);
         if state.losses == losses.count {
             state.settled = Some(losses.count);
+            state.lost = Arc::default();
             self.changes.notify_waiters();
         }
     }

@@ -32,6 +32,7 @@ mod claims;
 mod decisions;
 mod declaration;
 mod durability;
+mod groups;
 mod guard;
 mod heartbeat;
 mod inspect;
@@ -39,6 +40,7 @@ mod instances;
 mod journal;
 mod location;
 mod locations;
+mod losses;
 mod options;
 mod reachability;
 mod reconcile;
@@ -51,6 +53,7 @@ mod restarts;
 mod room;
 mod sections;
 mod server;
+mod silent;
 mod skip_obstacle;
 mod state;
 mod suspension;
@@ -65,9 +68,8 @@ pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
 pub(crate) use self::durability::Durability;
-pub(crate) use self::guard::{
-    Era, Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK,
-};
+pub(crate) use self::groups::Extent;
+pub(crate) use self::guard::{Guard, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK};
 pub(crate) use self::heartbeat::Heartbeat;
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
@@ -75,6 +77,7 @@ pub(crate) use self::journal::{
     Choice, DeclarationEntry, Declarations, Entry, Journal, Kind, name_of,
 };
 pub(crate) use self::locations::{Locations, RecentKey, Urgency};
+pub(crate) use self::losses::{Era, Losses};
 pub use self::options::WatermarkOptions;
 pub(crate) use self::registration::wrong_store;
 pub(crate) use self::repair::{Repair, RepairWrite};

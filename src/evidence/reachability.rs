@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::groups::Extent;
 use crate::store::{Nodes, Silence, Store};
 
 /// A node that starts or stops is briefly up without accepting clients, but not for this long.
@@ -39,8 +40,7 @@ impl Reachability {
             return;
         }
 
-        let silent: BTreeSet<_> =
-            nodes.all.keys().copied().filter(|id| nodes.is_silent(*id)).collect();
+        let silent = nodes.silent_ids();
         if silent.is_subset(&self.reported) || !would_block_after_restart(nodes, &silent) {
             self.checked = Some(Instant::now());
             self.suspected.clear();
@@ -76,6 +76,8 @@ impl Reachability {
 /// that names the `silent` nodes.
 fn would_block_after_restart(nodes: &Nodes, silent: &BTreeSet<Uuid>) -> bool {
     let may_lose = nodes.all.values().flatten().any(|node| !node.sync_period.is_zero());
-    let has_silent_partner = |id: &Uuid| silent.iter().any(|other| nodes.share_rows(*id, *other));
-    may_lose && nodes.replicas > 1 && !silent.iter().any(has_silent_partner)
+    // The number of further nodes that each group can spare, which is `None` beyond its limit.
+    let groups = Extent::Replicas.groups(nodes);
+    let spare = groups.iter().map(|group| (group.limit - 1).checked_sub(group.count(silent)));
+    may_lose && spare.min() == Some(Some(0))
 }

@@ -1,42 +1,45 @@
-//! Decides from the start times of the nodes whether a cluster may have lost writes (S24). Performs
+//! Decides from the start times of the nodes which rows may have lost writes (S24, S42). Performs
 //! no I/O.
 //!
 //! A node's status says when it `started`, and when it was last `seen` running. A node that does
-//! not respond to a poll is *silent*, and has no status in it. A finding is *conclusive* unless
-//! silent nodes may hide a further loss.
+//! not respond to a poll is *silent*, and has no status in it. Rows are *unwatched* while silent
+//! nodes may hide a further loss of their writes.
 //!
-//! A loss makes every sequence skip for all clients, and a silent node may only be out of this
-//! client's reach. Such a node therefore makes the findings inconclusive, which holds back only
-//! this client, for as long as the cluster reports it as up.
+//! A loss makes sequences skip for all clients, and a silent node may only be out of this client's
+//! reach. Such a node therefore leaves rows unwatched, which holds back only this client, for as
+//! long as the cluster reports it as up.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::store::{NodeStatus, Nodes, Silence};
+use super::groups::{Extent, Group};
+use super::losses::LostRows;
+use super::silent::{Hidden, MAX_SILENCE, SilentNodes};
+use crate::store::{NodeStatus, Nodes, Ring, Rows, Silence, Token};
 
-/// How long nodes may be silent, while others respond, before they can be presumed to have
-/// crashed. The driver reconnects sooner after a network fault.
-const MAX_SILENCE: Duration = Duration::from_secs(20);
-
-/// What one view of the nodes shows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// What one poll of the nodes shows.
+#[derive(Debug)]
 pub(super) struct Finding {
-    /// The time of a possible loss that no earlier view has shown.
-    pub(super) loss: Option<i64>,
-    /// Whether enough nodes have responded to rule out any other loss.
-    pub(super) is_conclusive: bool,
+    /// The possible losses that no earlier poll has shown.
+    pub(super) lost: LostRows,
+    /// The rows for which too few nodes have responded to rule out any other loss.
+    pub(super) unwatched: BTreeSet<Rows>,
 }
 
-/// A start of one node, after which a node that shares its rows has not been seen running.
-#[derive(Clone, Copy, Debug)]
+/// A start of one node, after which other nodes of a group have not been seen running.
+#[derive(Debug)]
 struct Overlap {
     started: i64,
     /// Whether the node that started was unknown until then.
     is_new: bool,
-    /// The other node, or the same one if it is the only replica.
-    partner: Uuid,
+    /// The other nodes, for as long as it is unknown whether they were down.
+    partners: BTreeSet<Uuid>,
+    /// How many of them must have been down to reach the group's limit.
+    needed: usize,
+    rows: Rows,
 }
 
 /// What a client knows about the nodes. Durations are times on the client's clock.
@@ -46,148 +49,126 @@ pub(super) struct Restarts {
     pub(super) known: BTreeMap<Uuid, NodeStatus>,
     /// The silent nodes that the next poll must ask the cluster about.
     pub(super) doubted: BTreeSet<Uuid>,
+    /// The ring of the latest poll that had one.
+    pub(super) ring: Option<Arc<Ring>>,
+    /// The checksum of a ring such that all restarts in earlier rings have been dealt with.
+    pub(super) recorded_ring: Option<Uuid>,
+    /// Whether some unwatched rows would skip and continue if the silent nodes stayed down.
+    pub(super) can_skip_silent_nodes: bool,
+    /// Whether a poll has ever had another ring than the recorded one.
+    has_ring_changed: bool,
+    /// The extent of a loss in the latest poll.
+    extent: Extent,
+    silent: SilentNodes,
     /// The overlaps that cannot be judged yet, because their partners are silent.
     overlaps: Vec<Overlap>,
     /// Since when the cluster has given no answer about those partners.
     unexplained_since: Option<Duration>,
-    /// Since when too few nodes respond.
-    partial_since: Option<Duration>,
-    /// The silent nodes that may be down together, but have not counted as a possible loss.
-    missing: BTreeSet<Uuid>,
-    /// The silent nodes that have already counted as a possible loss.
-    presumed_down: BTreeSet<Uuid>,
-    /// When the cluster last confirmed that they are down.
-    confirmed_at: Duration,
 }
 
 impl Restarts {
     /// Compares a poll of the nodes, requested at `now`, with the earlier ones. Writes may have
     /// been lost if replicas were down together, or still are.
     pub(super) fn observe(&mut self, nodes: &Nodes, now: Duration) -> Finding {
-        self.update(nodes);
+        self.update_ring(nodes);
+        let groups = self.extent.groups(nodes);
+        self.update(nodes, &groups);
+
+        let hidden = if self.may_lose() {
+            Hidden::find(nodes, &groups, self.extent)
+        } else {
+            Hidden::default()
+        };
+        self.can_skip_silent_nodes = hidden.can_skip();
 
         // The cluster's answer says nothing about nodes that have only just come into doubt.
-        let hidden = self.silent_together(nodes);
-        let was_asked = self.in_doubt(nodes, &hidden).is_subset(&self.doubted);
+        let was_asked = self.in_doubt(&hidden).is_subset(&self.doubted);
         let silence = if was_asked { nodes.silence } else { Silence::Unexplained };
 
-        let latest = nodes.all.values().flatten().map(|node| node.seen).max();
-        let mut loss = None;
-        if latest.is_none() {
-            // No node responds, so it may be this client that is cut off.
-            self.partial_since = None;
-        } else {
-            // A node that has been removed or replaced will never report a new start time.
-            let has_lost_node = self.missing.iter().any(|id| !nodes.all.contains_key(id));
-            if self.presume_crash(&hidden, silence, now) || has_lost_node {
-                loss = latest;
-            }
-        }
+        let mut lost = self.silent.observe(nodes, &hidden, silence, now);
+        let mut unwatched = self.silent.unwatched(&hidden, silence);
 
-        // Nodes that have counted as a loss can return, serve and crash again without ever
-        // responding to this client, so every poll must confirm that they are still down.
-        let is_counted = silence == Silence::Down && hidden.is_subset(&self.presumed_down);
-        let sees_enough = hidden.is_empty() || is_counted;
+        // The client loses nothing by waiting for the partners if it could not reserve anyway.
+        let is_delayed = self.overlaps.iter().any(|overlap| !unwatched.contains(&overlap.rows));
+        let are_partners_down = self.are_partners_down(is_delayed.then_some(silence), now);
+        self.judge_overlaps(are_partners_down, &mut lost);
 
-        let is_overlap_certain = self.overlaps.iter().any(|it| !nodes.is_silent(it.partner));
-        let is_partner_down = self.is_partner_down(sees_enough.then_some(silence), now);
-        if loss.is_some() || is_overlap_certain || is_partner_down {
-            loss = self.overlaps.drain(..).map(|overlap| overlap.started).chain(loss).max();
-            self.unexplained_since = None;
-        }
-
-        self.doubted = self.in_doubt(nodes, &hidden);
-        let is_conclusive = sees_enough && !self.is_undecided() && !self.known.is_empty();
-        Finding { loss, is_conclusive }
+        self.doubted = self.in_doubt(&hidden);
+        unwatched.extend(self.overlaps.iter().map(|overlap| overlap.rows.clone()));
+        unwatched.extend(self.known.is_empty().then(Rows::all));
+        Finding { lost, unwatched }
     }
 
-    /// Returns whether the known nodes include a restart that may yet count as a loss.
-    pub(super) fn is_undecided(&self) -> bool {
-        !self.overlaps.is_empty()
+    /// Returns whether the known nodes include a restart that may yet count as a loss for this row,
+    /// or for any row.
+    pub(super) fn is_undecided(&self, row: Option<Token>) -> bool {
+        self.overlaps.iter().any(|overlap| overlap.rows.may_include(row))
+    }
+
+    /// Limits a loss to a row's own replicas only in the recorded ring. In any other, the row may
+    /// have moved away from the nodes that lost its writes (S42).
+    fn update_ring(&mut self, nodes: &Nodes) {
+        if let Some(ring) = &nodes.ring {
+            let outdated = self.recorded_ring.take_if(|recorded| *recorded != ring.checksum());
+            self.has_ring_changed |= outdated.is_some();
+            self.ring = Some(ring.clone());
+        }
+
+        let is_recorded = nodes.ring.is_some() && self.recorded_ring.is_some();
+        if self.extent == Extent::Replicas && !is_recorded {
+            self.silent.count_again();
+        }
+        self.extent = match (is_recorded, self.has_ring_changed) {
+            (true, _) => Extent::Replicas,
+            (false, true) => Extent::Cluster,
+            (false, false) => Extent::Store,
+        };
     }
 
     /// Brings the known nodes and the overlaps up to date.
-    fn update(&mut self, nodes: &Nodes) {
+    fn update(&mut self, nodes: &Nodes, groups: &[Group<'_>]) {
         self.known.retain(|id, _| nodes.all.contains_key(id));
-        self.overlaps.retain(|overlap| match nodes.all.get(&overlap.partner) {
-            // A partner with the same start time has been running all along.
-            Some(Some(new)) => {
-                self.known.get(&overlap.partner).is_none_or(|old| old.started != new.started)
-            }
-            Some(None) => true,
-            // For a moment, a new node can be listed beside the one that it replaces.
-            None => !overlap.is_new,
-        });
+        for overlap in &mut self.overlaps {
+            overlap.partners.retain(|partner| match nodes.all.get(partner) {
+                // A partner with the same start time has been running all along.
+                Some(Some(new)) => {
+                    self.known.get(partner).is_none_or(|old| old.started != new.started)
+                }
+                Some(None) => true,
+                // For a moment, a new node can be listed beside the one that it replaces.
+                None => !overlap.is_new,
+            });
+        }
 
-        let is_first = self.known.is_empty();
+        // The first poll has no earlier start times to compare with.
+        let groups = if self.known.is_empty() { &[] } else { groups };
         let could_lose_before = self.may_lose();
-        let overlaps = self.find_overlaps(nodes);
-        // The first poll has no earlier start times to compare with. Later, a restart is harmless
-        // if all nodes sync every write. That must hold both before and after `find_overlaps` has
-        // updated the known nodes, because a restart can change the setting.
-        if !is_first && (could_lose_before || self.may_lose()) {
+        let overlaps = self.find_overlaps(nodes, groups);
+        // A restart is harmless if all nodes sync every write. That must hold both before and after
+        // `find_overlaps` has updated the known nodes, because a restart can change the setting.
+        if could_lose_before || self.may_lose() {
             self.overlaps.extend(overlaps);
         }
-    }
 
-    /// Returns the silent nodes that could lose writes without any other node restarting. They may
-    /// have crashed, and already be serving other coordinators again.
-    fn silent_together(&self, nodes: &Nodes) -> BTreeSet<Uuid> {
-        if !self.may_lose() {
-            return BTreeSet::new();
+        // The remaining partners that are not silent have restarted, or were removed.
+        self.overlaps.retain(|overlap| overlap.partners.len() >= overlap.needed);
+        for overlap in &mut self.overlaps {
+            let down = overlap.partners.iter().filter(|id| !nodes.is_silent(**id)).count();
+            overlap.needed = overlap.needed.saturating_sub(down);
+            overlap.partners.retain(|id| nodes.is_silent(*id));
         }
-        let silent: Vec<_> = nodes.all.keys().copied().filter(|id| nodes.is_silent(*id)).collect();
-        let has_silent_partner = |id: Uuid| silent.iter().any(|other| nodes.share_rows(id, *other));
-        silent.iter().copied().filter(|id| nodes.replicas < 2 || has_silent_partner(*id)).collect()
     }
 
     /// Returns the `hidden` nodes, and the silent partners of the overlaps.
-    fn in_doubt(&self, nodes: &Nodes, hidden: &BTreeSet<Uuid>) -> BTreeSet<Uuid> {
-        let partners = self.overlaps.iter().map(|overlap| overlap.partner);
-        partners.filter(|id| nodes.is_silent(*id)).chain(hidden.iter().copied()).collect()
-    }
-
-    /// Returns whether the `hidden` nodes, which are silent together, now count as a possible loss.
-    ///
-    /// That lets a cluster with enough other replicas carry on. The skip cannot wait for their new
-    /// start times, because a node that returns serves as a replica before it responds to clients.
-    fn presume_crash(&mut self, hidden: &BTreeSet<Uuid>, silence: Silence, now: Duration) -> bool {
-        // A node that may have served since it was counted can have lost further writes.
-        let is_up = silence == Silence::Unreachable;
-        let may_have_served = is_up || now.saturating_sub(self.confirmed_at) >= MAX_SILENCE;
-        self.presumed_down.retain(|id| hidden.contains(id) && !may_have_served);
-        self.missing.retain(|id| hidden.contains(id) && !is_up);
-        if silence == Silence::Down {
-            self.confirmed_at = now;
-        }
-        if hidden.is_subset(&self.presumed_down) {
-            self.partial_since = None;
-            return false;
-        }
-
-        let has_lasted = now.saturating_sub(*self.partial_since.get_or_insert(now)) >= MAX_SILENCE;
-        match silence {
-            Silence::Down if has_lasted => {
-                self.presumed_down.clone_from(hidden);
-                self.missing.clear();
-                self.partial_since = None;
-                return true;
-            }
-            Silence::NoQuorum => {
-                self.missing.clone_from(hidden);
-                // When a partition heals, the nodes need a moment to find each other again.
-                self.partial_since = None;
-            }
-            Silence::Unexplained if has_lasted => self.missing.clone_from(hidden),
-            _ => {}
-        }
-        false
+    fn in_doubt(&self, hidden: &Hidden) -> BTreeSet<Uuid> {
+        let partners = self.overlaps.iter().flat_map(|overlap| &overlap.partners);
+        partners.chain(&hidden.nodes).copied().collect()
     }
 
     /// Returns whether the silent partners of the overlaps count as having been down. `silence` is
-    /// `None` if the client could not reserve anyway, so that it loses nothing by waiting.
-    fn is_partner_down(&mut self, silence: Option<Silence>, now: Duration) -> bool {
-        if self.is_undecided() && silence == Some(Silence::Unexplained) {
+    /// `None` if there is no need to decide that yet.
+    fn are_partners_down(&mut self, silence: Option<Silence>, now: Duration) -> bool {
+        if silence == Some(Silence::Unexplained) {
             // A skip is safe, whereas waiting for a dead node would be an outage.
             return now.saturating_sub(*self.unexplained_since.get_or_insert(now)) >= MAX_SILENCE;
         }
@@ -195,15 +176,34 @@ impl Restarts {
         silence == Some(Silence::Down)
     }
 
+    /// Turns the overlaps that have reached their limit into losses. Rows that skip anyway need not
+    /// wait for the partners of their other overlaps.
+    fn judge_overlaps(&mut self, are_partners_down: bool, lost: &mut LostRows) {
+        for overlap in self.overlaps.iter().filter(|it| it.needed == 0 || are_partners_down) {
+            lost.add(&overlap.rows, overlap.started);
+        }
+
+        for overlap in std::mem::take(&mut self.overlaps) {
+            if lost.includes(&overlap.rows) {
+                lost.add(&overlap.rows, overlap.started);
+            } else {
+                self.overlaps.push(overlap);
+            }
+        }
+        if self.overlaps.is_empty() {
+            self.unexplained_since = None;
+        }
+    }
+
     /// Returns whether any node acknowledges writes before they are on disk.
     fn may_lose(&self) -> bool {
         self.known.values().any(|node| !node.sync_period.is_zero())
     }
 
-    /// Updates the known nodes, and returns the restarts during which another replica may have been
-    /// down, or for which there is no other replica. Other restarts count as harmless, because the
-    /// remaining replicas normally have the writes that the node has lost.
-    fn find_overlaps(&mut self, nodes: &Nodes) -> Vec<Overlap> {
+    /// Updates the known nodes, and returns an overlap for each group of each node that has started.
+    /// One with too few partners counts as harmless, because the remaining replicas normally have
+    /// the writes that the others have lost.
+    fn find_overlaps(&mut self, nodes: &Nodes, groups: &[Group<'_>]) -> Vec<Overlap> {
         let responses = nodes.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)));
         let mut responses: Vec<_> = responses.collect();
 
@@ -220,16 +220,24 @@ impl Restarts {
                 continue;
             }
 
+            let is_new = old.is_none();
             let was_up = |other: &Uuid| match self.known.get(other) {
                 Some(status) => status.seen > new.started,
                 // Of nodes that are seen for the first time, none counts against another.
-                None => old.is_none(),
+                None => is_new,
             };
-            let other_replicas = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
-            let is_only_replica = nodes.replicas < 2 && old.is_some();
-            let unseen = other_replicas.copied().filter(|other| !was_up(other));
-            for partner in unseen.chain(is_only_replica.then_some(id)) {
-                overlaps.push(Overlap { started: new.started, is_new: old.is_none(), partner });
+
+            // A new node has lost nothing by itself, even if it is the only replica.
+            let can_lose = |group: &&Group<'_>| !is_new || group.limit > 1;
+            for group in groups.iter().filter(|group| group.nodes.contains(&id)).filter(can_lose) {
+                let others = group.nodes.iter().copied().filter(|other| *other != id);
+                overlaps.push(Overlap {
+                    started: new.started,
+                    is_new,
+                    partners: others.filter(|other| !was_up(other)).collect(),
+                    needed: group.limit - 1,
+                    rows: group.rows.clone(),
+                });
             }
         }
         overlaps
@@ -239,6 +247,20 @@ impl Restarts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Finding {
+        fn loss(&self) -> Option<i64> {
+            self.lost.latest(None)
+        }
+
+        fn is_conclusive(&self) -> bool {
+            self.unwatched.is_empty()
+        }
+
+        fn is_harmless(&self) -> bool {
+            self.is_conclusive() && self.loss().is_none()
+        }
+    }
 
     /// Feeds views of three nodes to a client, and returns its findings after the first. A view has
     /// a time and each node's start time, which is 0 if the node is down.
@@ -258,7 +280,7 @@ mod tests {
     }
 
     fn losses(replicas: usize, period: u64, views: &[(i64, [i64; 3])]) -> Vec<i64> {
-        findings(replicas, period, views).iter().filter_map(|finding| finding.loss).collect()
+        findings(replicas, period, views).iter().filter_map(Finding::loss).collect()
     }
 
     /// Returns a view of four nodes, of which the first two and the last two share rows.
@@ -266,15 +288,9 @@ mod tests {
         let sync_period = NodeStatus::DEFAULT_SYNC_PERIOD;
         let status = |started| (started > 0).then_some(NodeStatus::new(started, seen, sync_period));
         let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
-        let partners = [1, 0, 3, 2].map(|partner| [Uuid::from_u128(partner)].into());
-        let neighbors: BTreeMap<_, _> = (0..).map(Uuid::from_u128).zip(partners).collect();
-        Nodes {
-            replicas: 2,
-            all,
-            neighbors: neighbors.into(),
-            silence: Silence::Down,
-            ..Nodes::default()
-        }
+        let pairs = [[0, 1], [2, 3]].map(|pair| pair.map(Uuid::from_u128).into());
+        let ring = Ring::new(&(0..).zip(pairs).collect(), |_| 0).map(Arc::new);
+        Nodes { replicas: 2, all, ring, silence: Silence::Down, ..Nodes::default() }
     }
 
     #[test]
@@ -282,19 +298,19 @@ mod tests {
         let mut restarts = Restarts::default();
         let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
         for (seen, starts) in [(100, [1; 4]), (110, [0, 1, 1, 0]), (130, [120, 1, 1, 0])] {
-            assert_eq!(observe(seen, starts), Finding { loss: None, is_conclusive: true });
+            assert!(observe(seen, starts).is_harmless());
         }
-        assert!(!observe(140, [120, 1, 0, 0]).is_conclusive);
-        assert_eq!(observe(160, [120, 1, 150, 0]).loss, Some(150));
+        assert!(!observe(140, [120, 1, 0, 0]).is_conclusive());
+        assert_eq!(observe(160, [120, 1, 150, 0]).loss(), Some(150));
     }
 
     #[test]
     fn s24_a_node_that_was_never_reached_counts_as_unseen() {
         let mut restarts = Restarts::default();
         let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
-        assert!(!observe(100, [1, 1, 0, 0]).is_conclusive);
-        assert_eq!(observe(110, [1, 1, 1, 0]), Finding { loss: None, is_conclusive: true });
-        assert_eq!(observe(140, [1, 1, 131, 130]).loss, Some(130));
+        assert!(!observe(100, [1, 1, 0, 0]).is_conclusive());
+        assert!(observe(110, [1, 1, 1, 0]).is_harmless());
+        assert_eq!(observe(140, [1, 1, 131, 130]).loss(), Some(130));
     }
 
     #[test]
@@ -309,7 +325,7 @@ mod tests {
         let power_loss = [(110, [0, 0, 0]), (135, [130, 131, 0]), (150, [130, 131, 145])];
         assert_eq!(losses(3, 10, &power_loss), [131]);
         assert_eq!(losses(3, 0, &power_loss), [0; 0]);
-        assert!(findings(3, 0, &power_loss).iter().all(|finding| finding.is_conclusive));
+        assert!(findings(3, 0, &power_loss).iter().all(Finding::is_conclusive));
         let beside_dead_node = [(110, [1, 1, 0]), (135, [130, 1, 0]), (136, [130, 1, 0])];
         assert_eq!(losses(3, 10, &beside_dead_node), [130]);
     }
@@ -323,7 +339,7 @@ mod tests {
     fn s24_silence_is_no_loss_until_it_lasts_while_another_node_responds() {
         let outage = [(110, [0, 0, 0]), (900, [1, 0, 0]), (910, [1, 1, 0]), (990, [1, 1, 0])];
         let conclusive: Vec<_> =
-            findings(3, 10, &outage).iter().map(|it| it.is_conclusive).collect();
+            findings(3, 10, &outage).iter().map(Finding::is_conclusive).collect();
         assert_eq!((losses(3, 10, &outage), conclusive), (vec![], vec![false, false, true, true]));
         assert_eq!(
             losses(3, 10, &[110, 129, 130, 145, 160, 175].map(|time| (time, [1, 0, 0]))),

@@ -8,7 +8,8 @@
 //! after each write, in `checkpoint.rs`.
 
 use super::checkpoint::{MARGIN_IDS, NotOnDisk, furthest_reached};
-use super::guard::{Era, Guard};
+use super::guard::Guard;
+use super::losses::Era;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::SequenceName;
@@ -59,7 +60,7 @@ impl Guard {
             return None;
         }
 
-        let own = self.latest_view().and_then(|(era, view)| {
+        let own = self.latest_view(name).and_then(|(era, view)| {
             self.with_progress(name, |progress| progress.latest_on_disk(era, &view))
         });
         let synced = furthest_reached(row, self.synced_behind(name, row), [own, shared]);
@@ -75,7 +76,7 @@ impl Guard {
             return None;
         }
         let checkpoint = self.read_checkpoint(name, row).await?;
-        let (_, view) = self.latest_view()?;
+        let (_, view) = self.latest_view(name)?;
         Some(checkpoint.on_disk(&view).value)
     }
 

@@ -11,11 +11,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{join, try_join};
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
-use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT};
+use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Recorded};
 use super::reachability::Reachability;
 use super::{Journal, Kind, name_of};
 use crate::runtime::TIMEOUT;
@@ -51,13 +51,14 @@ impl Guard {
                     reachability.check(&**store, &nodes).await;
                 }
 
-                match self.read_recorded(&nodes, &previous).await {
-                    Ok(recorded) => {
+                let start_times = self.read_recorded(&nodes, &previous);
+                match try_join(start_times, self.read_ring(&nodes, &previous)).await {
+                    Ok((start_times, ring)) => {
                         // If one node has left or returned, the next may follow, so poll often.
                         if nodes.differ_from(&previous) {
                             alert_until = Instant::now() + ALERT_TIME;
                         }
-                        self.observe(&nodes, recorded, requested);
+                        self.observe(&nodes, Recorded { start_times, ring }, requested);
                         previous = Nodes { doubted: self.doubted(), ..nodes };
                     }
                     // Opening a sequence reports the same failure.
@@ -72,6 +73,16 @@ impl Guard {
                 let _ = timeout_at(began + IDLE_INTERVAL, self.demand.notified()).await;
             }
         }
+    }
+
+    /// Returns the checksum of the ring that clients have recorded, if this is the first of the
+    /// polls that has a ring to compare it with (S42).
+    async fn read_ring(&self, nodes: &Nodes, previous: &Nodes) -> Result<Option<Uuid>, StoreError> {
+        if !self.skips() || nodes.ring.is_none() || previous.ring.is_some() {
+            return Ok(None);
+        }
+        let journal = self.locations.journal(Instant::now() + TIMEOUT);
+        Ok(journal.read(Kind::Ring, &Kind::Ring.name()).await?.map(|entry| entry.tag))
     }
 
     /// Returns the start times that clients have recorded in the journal, for the nodes that the

@@ -26,6 +26,7 @@ mod notice;
 pub(crate) mod pages;
 mod record;
 mod replicas;
+mod ring;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod sql;
 #[cfg(feature = "sqlite")]
@@ -53,6 +54,9 @@ pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 #[doc(hidden)]
 pub use self::replicas::Replicas;
+#[doc(hidden)]
+pub use self::ring::Ring;
+pub(crate) use self::ring::{Rows, Token};
 #[doc(hidden)]
 pub use self::waiting_list::{Ticket, WaitingList};
 #[cfg(fuzzing)]

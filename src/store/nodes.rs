@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::StoreError;
+use super::{Ring, StoreError};
 
 /// The nodes of a cluster, as one client sees them.
 #[derive(Clone, Debug, Default)]
@@ -15,8 +15,8 @@ pub struct Nodes {
     pub replicas: usize,
     /// Every node that can hold a row, by its host ID, with its status if it has responded.
     pub all: BTreeMap<Uuid, Option<NodeStatus>>,
-    /// For each node, those that hold some of its rows. Without an entry, any node may do so.
-    pub neighbors: Arc<BTreeMap<Uuid, BTreeSet<Uuid>>>,
+    /// Which nodes hold which rows. If that is unknown, any two nodes may share a row.
+    pub ring: Option<Arc<Ring>>,
     /// Why this view cannot show restarts. It may then lack nodes.
     pub refusal: Option<StoreError>,
     /// The advertised addresses of the silent nodes, as far as they are known.
@@ -55,9 +55,12 @@ impl Nodes {
         self.all.get(&id).is_some_and(Option::is_none)
     }
 
-    /// Returns whether two different nodes can hold the same row.
-    pub(crate) fn share_rows(&self, a: Uuid, b: Uuid) -> bool {
-        a != b && self.neighbors.get(&a).is_none_or(|neighbors| neighbors.contains(&b))
+    pub(crate) fn silent_ids(&self) -> BTreeSet<Uuid> {
+        self.all.keys().copied().filter(|id| self.is_silent(*id)).collect()
+    }
+
+    pub(crate) fn ring_checksum(&self) -> Option<Uuid> {
+        self.ring.as_deref().map(Ring::checksum)
     }
 
     /// Returns whether a node has fallen silent, returned or restarted since the `previous` view.

@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 141] = [
+const MUTATIONS: [(&str, CaughtBy); 148] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -171,6 +171,13 @@ const MUTATIONS: [(&str, CaughtBy); 141] = [
     ("restore-presumed-by-stale-host", CaughtBy::RuleTests),
     ("restore-proof-erased", CaughtBy::RuleTests),
     ("restore-stops-one", CaughtBy::RuleTests),
+    ("ring-fallback-ignores-silence", CaughtBy::RuleTests),
+    ("ring-latest-loss-only", CaughtBy::RuleTests),
+    ("ring-limit-raised", CaughtBy::RuleTests),
+    ("ring-lost-skip-on-disk", CaughtBy::RuleTests),
+    ("ring-silent-nodes-trusted", CaughtBy::RuleTests),
+    ("ring-start-times-recorded-early", CaughtBy::RuleTests),
+    ("ring-unrecorded", CaughtBy::RuleTests),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
     ("stop-carried-to-new-keyspace", CaughtBy::RuleTests),
@@ -285,6 +292,7 @@ impl CaughtBy {
                     "--skip=simulation::the_same_seed",
                     "--skip=simulation::simulations_cover",
                     "--skip=lease_simulations",
+                    "--skip=s42_further_seeds",
                     "--skip=memory::a_",
                 ],
             ),

@@ -88,7 +88,7 @@ enum Suite {
     Sources,
     /// Tests on a cluster with authentication and TLS
     Secured,
-    /// Crashes, power losses and restores of one and three nodes with default durability settings
+    /// Crashes, power losses and restores of up to five nodes with default durability settings
     Crashes,
     /// Restores and node changes of three such nodes, with a watermark store in SQL
     DataLoss,

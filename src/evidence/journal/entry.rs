@@ -43,6 +43,9 @@ pub(crate) enum Kind {
     Host,
     /// Named after a node. See [`Entry::of_node`].
     Node,
+    /// [Single](Self::name). The tag is the checksum of a ring. The restarts in all earlier rings
+    /// have been dealt with (S42).
+    Ring,
     /// [Single](Self::name). Open if the store in the tag has replaced this one.
     Replacement,
     /// [Single](Self::name). Open while clients need the watermark store that knows the tag.
@@ -93,6 +96,7 @@ impl Kind {
             Self::MoveLock => ("journal/claims", Place::BothStores),
             Self::Host => ("journal/hosts", Place::Store),
             Self::Node => ("journal/nodes", Place::EverywhereByInstance),
+            Self::Ring => ("journal/ring", Place::StoreByInstance),
             Self::Replacement => ("journal/store", Place::Everywhere),
             Self::Registration => ("journal/independent", Place::Everywhere),
             Self::Registered => ("journal/independent", Place::Independent),
@@ -288,6 +292,7 @@ mod tests {
             (Kind::Drop, WatermarkKind::Host, "drops", &outside, 15),
             (Kind::Node, WatermarkKind::Independent, "nodes", &outside, 15),
             (Kind::Skip, WatermarkKind::Store, "skips", &own, 7),
+            (Kind::Ring, WatermarkKind::Store, "ring", &own, 15),
             (Kind::Margin, WatermarkKind::Store, "margins", "", 15),
             (Kind::Move, WatermarkKind::Store, "moves", "", 15),
             (Kind::Host, WatermarkKind::Store, "hosts", "", 15),

@@ -12,10 +12,10 @@
 //!    polls the start times of the nodes, and such a restart ends the current *era*. The start
 //!    times that have been dealt with are recorded, so a client that starts later notices too (S24,
 //!    `evidence/guard.rs`).
-//! 3. **Nobody reserves until the row has skipped.** In a new era, the guard admits no attempt
-//!    until some client has moved the row forward by the margin. By 1, the row is then past every
-//!    issued ID. The guard also waits until the skip is on disk, or a second crash could lose
-//!    both it and later reservations (S25, `recovery/automatic/`).
+//! 3. **Nobody reserves until the row has skipped.** If those were its own replicas (S42), the
+//!    guard admits no attempt until some client has moved the row forward by the margin. By 1, the
+//!    row is then past every issued ID. The guard also waits until the skip is on disk, or a second
+//!    crash could lose both it and later reservations (S25, `recovery/automatic/`).
 //! 4. **A reservation that overlaps a crash is burned,** because it may have started from the row
 //!    that was set back. Its last step therefore checks that its era is still current (S24).
 //!

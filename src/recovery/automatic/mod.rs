@@ -27,13 +27,13 @@ use uuid::Uuid;
 pub use self::task::recover_if_declared;
 pub(crate) use self::task::run;
 use super::{Plan, apply};
-use crate::catalog::{Catalog, disk, dropping, skipping};
+use crate::catalog::{Catalog, disk, dropping, inventory, skipping};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Entry, Guard, Losses, Method, POLL_TIMEOUT, TICK, Verdict};
+use crate::evidence::{Entry, Era, Guard, Losses, Method, POLL_TIMEOUT, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
 use crate::protocol::resume_recovered;
 use crate::runtime::{Entropy, Tag};
-use crate::store::NoticeKind;
+use crate::store::{Listed, NoticeKind};
 use crate::values::SequenceName;
 
 /// How often a recovery is tried, since that of another client can interfere with it.
@@ -96,6 +96,14 @@ impl Automatic {
                     }
                 };
 
+                // Callers would otherwise blame the cluster for an unwritable directory.
+                self.guard().set_obstacle(match &result {
+                    Err(Error::Refused { source, .. }) if source.is_in_directory() => {
+                        Some(source.clone())
+                    }
+                    _ => None,
+                });
+
                 if let Err(error) = result {
                     tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
                     sleep(5 * TICK).await;
@@ -149,15 +157,16 @@ impl Automatic {
             return Ok(());
         }
         self.save_nodes(losses, saved).await?;
-        self.sweep(self.queue().due(), losses).await
+        let swept = self.sweep(self.queue().due(), losses).await;
+        swept.and(self.save_ring(losses).await)
     }
 
     /// Skips the sequences that this handle uses, and the others as soon as they are listed.
     async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
         let used = BTreeSet::from_iter(self.store.tracked_names());
         let others = async {
-            let (names, listed) = self.names().await;
-            self.sweep(&names - &used, losses).await.and(listed)
+            let names = self.names_in_service().await?;
+            self.sweep(&names - &used, losses).await
         };
 
         let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
@@ -199,6 +208,7 @@ impl Automatic {
         losses: &Losses,
         permit: Option<SemaphorePermit<'_>>,
     ) -> Result<(), Error> {
+        let losses = &losses.of(name);
         let must_skip = self.must_skip(name, losses);
         let was_stopped = self.queue().is_due(name);
 
@@ -222,6 +232,14 @@ impl Automatic {
         } else if must_skip && !self.guard().is_outdated(losses.era) {
             // The sequence has yet to skip for `losses`, and no later crash has made that
             // pointless.
+            self.check_replicas_respond(losses)?;
+
+            // A new client continues the work of earlier ones at the cost of one read each.
+            if self.store.tracked(name).is_none() && self.has_recorded_skip(name, losses).await? {
+                self.guard().release(losses, std::slice::from_ref(name));
+                return Ok(());
+            }
+
             let outcome = self.retry_or_refuse(|is_last| self.skip(name, losses, is_last)).await?;
             if matches!(outcome, Outcome::Refused(_)) {
                 self.stop(name, losses).await?;
@@ -237,11 +255,18 @@ impl Automatic {
             drop(permit);
 
             if matches!(outcome, Outcome::Moved { .. }) {
-                self.wait_for_sync(losses, &[]).await;
+                self.wait_for_sync(losses.era, &[]).await;
             }
             self.conclude(name, outcome).await;
         }
         Ok(())
+    }
+
+    /// Fails while silent replicas may hide a further loss of the row that `losses` concern (S42).
+    fn check_replicas_respond(&self, losses: &Losses) -> Result<(), Error> {
+        let location = self.store.location_arc().clone();
+        let checked = self.guard().is_current(losses.era).map(drop);
+        checked.map_err(|error| Error::from_read_error(location, POLL_TIMEOUT, error))
     }
 
     /// Ends the pause that a possible loss has imposed on a sequence, once its `outcome` is on
@@ -262,7 +287,13 @@ impl Automatic {
             Outcome::Missing => names = &[],
             Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
             _ => {
-                self.wait_for_sync(losses, names).await;
+                if matches!(outcome, Outcome::Refused(_)) {
+                    // The stop is in the journal, on other replicas than the row (S42).
+                    self.wait_for_sync(losses.era.for_all_rows(), names).await;
+                } else if !self.is_skip_on_disk(name, losses).await {
+                    self.wait_for_sync(losses.era, names).await;
+                }
+
                 // The cluster may have crashed again, so the sequence must wait for the next skip.
                 if self.guard().is_outdated(losses.era) {
                     return Ok(());
@@ -282,9 +313,9 @@ impl Automatic {
     }
 
     /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
-    async fn wait_for_sync(&self, losses: &Losses, names: &[SequenceName]) {
-        while skipping::await_disk(&self.catalog(), losses.era, names.to_vec()).await.is_err()
-            && !self.guard().is_outdated(losses.era)
+    async fn wait_for_sync(&self, era: Era, names: &[SequenceName]) {
+        while skipping::await_disk(&self.catalog(), era, names.to_vec()).await.is_err()
+            && !self.guard().is_outdated(era)
         {
             sleep(TICK).await;
         }
@@ -308,6 +339,22 @@ impl Automatic {
         let listed = self.catalog().on_fresh_handle().inventory().await;
         let listed = listed.map(|inventory| names.extend(inventory.names));
         (names, listed)
+    }
+
+    /// Returns the sequences that are not dropped. The others issue no IDs, and so need no skip.
+    async fn names_in_service(&self) -> Result<BTreeSet<SequenceName>, Error> {
+        let catalog = self.catalog().on_fresh_handle();
+        let (mut names, _) = catalog.store.list_watermarks(catalog.timeout).await?;
+        names.extend(inventory::created_names(&catalog).await?);
+
+        for Listed { name, row } in inventory::rows(&catalog).all().await? {
+            if row.is_ok_and(|row| row.retired) {
+                names.remove(&name);
+            } else {
+                names.insert(name);
+            }
+        }
+        Ok(names)
     }
 
     /// Runs `attempt` up to `ATTEMPTS` times, since another client's recovery can interfere with
@@ -343,7 +390,7 @@ impl Automatic {
     async fn stop(&self, name: &SequenceName, losses: &Losses) -> Result<(), Error> {
         self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
         // An error means that no recent poll rules out such a crash, so it counts as one.
-        if !self.guard().is_current(losses.era).unwrap_or(false) {
+        if !self.guard().is_current(losses.era.for_all_rows()).unwrap_or(false) {
             return Err(disk::not_on_disk(&self.catalog()));
         }
         apply::stop(&self.catalog(), name).await

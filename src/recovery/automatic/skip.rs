@@ -93,9 +93,7 @@ impl Automatic {
             return Ok(Outcome::Ignored);
         }
 
-        // A skip that is not recorded yet shows in the row, because its UUID names the restart.
-        let last_skip = Tag::of(row.timestamp.node).recovery_time();
-        let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
+        let is_skipped = is_synced || shows_skip(&row, losses);
         let margin =
             if is_skipped { Margin::Skipped } else { self.margin(&catalog, &plan).await? };
 
@@ -209,6 +207,11 @@ impl Automatic {
         }
         apply(&catalog, &plan).await
     }
+}
+
+/// Returns whether the last write of `row` was a skip for `losses`. Its UUID names the restart.
+pub(super) fn shows_skip(row: &Row, losses: &Losses) -> bool {
+    Tag::of(row.timestamp.node).recovery_time().is_some_and(|time| losses.is_covered_by(time))
 }
 
 /// Returns why `row` must not skip by `margin` without an operator, if there is such a reason.

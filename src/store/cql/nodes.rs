@@ -20,6 +20,8 @@ use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused};
 const STATUS: &str = "SELECT host_id, gossip_generation, toUnixTimestamp(now()) \
     FROM system.local WHERE key = 'local'";
 
+const RING_CHANGED: &str = "the nodes or the replication of the keyspace have just changed";
+
 impl CqlStore {
     /// Asks every node that can hold a row for its status. If the result cannot show restarts, its
     /// `refusal` says why.
@@ -69,6 +71,16 @@ impl CqlStore {
         let is_tolerable = unasked == 0 || (unasked == 1 && has_second_replica);
         if !is_tolerable {
             nodes.refusal.get_or_insert_with(|| unknown_to_driver(unasked));
+        }
+
+        // S42: in an outdated ring, a crash would count for the wrong rows.
+        let can_hide_crash = nodes.silent_ids().len() >= nodes.replicas.clamp(1, 2);
+        if nodes.refusal.is_none() && (can_hide_crash || nodes.differ_from(previous)) {
+            nodes.refusal = match self.discovery.confirm_ring(&topology, deadline).await {
+                Ok(true) => None,
+                Ok(false) => Some(StoreError::new(StoreErrorKind::NotApplied, RING_CHANGED)),
+                Err(error) => Some(error),
+            };
         }
         nodes
     }

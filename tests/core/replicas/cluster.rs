@@ -1,4 +1,4 @@
-//! Three replicas that each have their own copy of the tables, so that a quorum can be stale.
+//! Nodes that each have their own copy of the tables, so that a quorum can be stale.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::{
-    Change, DurableWatermark, Listed, NodeStatus, Nodes, Notices, Replicas, Row, Store, StoreError,
+    Change, DurableWatermark, Listed, Nodes, Notices, Replicas, Ring, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
@@ -14,6 +14,11 @@ use lamport_seq::{LamportTimestamp, SequenceName};
 use test_support::{Interceptor, StoreResult};
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
+
+use super::placement::{Level, Participants, partition};
+
+/// The start of the scope in which clients record the ring.
+pub(super) const RING_RECORD: &str = "journal/ring";
 
 /// A value with its write time. As in Cassandra, the latest one of any replica counts.
 type Cell<T> = (u64, T);
@@ -39,15 +44,20 @@ pub(super) enum Schema {
 }
 
 pub(super) struct State {
-    pub(super) tables: [Tables; 3],
+    pub(super) tables: Vec<Tables>,
     /// The start time of each node that is up.
-    pub(super) started: [Option<i64>; 3],
+    pub(super) started: Vec<Option<i64>>,
+    /// The nodes that serve as replicas, but do not respond to clients.
+    pub(super) unseen: BTreeSet<usize>,
+    /// If unset, every node holds all rows.
+    pub(super) ring: Option<Arc<Ring>>,
+    pub(super) replicas: usize,
     /// The node that a quorum leaves out while all are up. It receives no writes either.
     pub(super) slowest: Option<usize>,
     /// Makes the next reservation reach only the slowest node.
     pub(super) loses_next_swap: bool,
     pub(super) instance: Uuid,
-    pub(super) host_ids: [Uuid; 3],
+    pub(super) host_ids: Vec<Uuid>,
     /// If unset, new clients keep all evidence in the first section of their host.
     pub(super) reports_host_ids: bool,
     pub(super) schema: Schema,
@@ -59,16 +69,12 @@ pub(super) struct State {
     clock: u64,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Level {
-    Quorum,
-    All,
-}
-
 /// The replicas that take part in one request.
 struct Request<'a> {
     state: MutexGuard<'a, State>,
+    /// The nodes that are read.
     nodes: Vec<usize>,
+    writers: Vec<usize>,
 }
 
 type Column<T> = fn(&mut Tables) -> &mut BTreeMap<SequenceName, Cell<T>>;
@@ -89,7 +95,7 @@ impl Request<'_> {
     fn write<T: Copy>(&mut self, column: Column<T>, name: &SequenceName, value: T) {
         self.state.clock += 1;
         let cell = (self.state.clock, value);
-        for node in &self.nodes {
+        for node in &self.writers {
             column(&mut self.state.tables[*node]).insert(name.clone(), cell);
         }
     }
@@ -121,6 +127,9 @@ impl Request<'_> {
         mut merged: Vec<DurableWatermark>,
     ) -> Vec<DurableWatermark> {
         let key = (scope.to_owned(), name.clone());
+        if !merged.is_empty() {
+            self.nodes.clone_from(&self.writers);
+        }
         for node in &self.nodes {
             for watermark in self.state.tables[*node].watermarks.get(&key).into_iter().flatten() {
                 watermark.merge_into(&mut merged);
@@ -139,17 +148,26 @@ pub(super) struct Cluster {
     /// Holds the notices, which are not replicated.
     notices: MemoryStore,
     epoch: Instant,
+    /// Whether this connection can read and write the record of the ring.
+    has_ring_record: bool,
 }
 
 impl Cluster {
     pub(super) fn new() -> Self {
+        Self::with_nodes(3)
+    }
+
+    pub(super) fn with_nodes(count: usize) -> Self {
         let state = State {
-            tables: Default::default(),
-            started: [Some(1); 3],
+            tables: vec![Tables::default(); count],
+            started: vec![Some(1); count],
+            unseen: BTreeSet::new(),
+            ring: None,
+            replicas: count,
             slowest: None,
             loses_next_swap: false,
             instance: Uuid::from_u128(1),
-            host_ids: [1, 2, 3].map(Uuid::from_u128),
+            host_ids: (1..).map(Uuid::from_u128).take(count).collect(),
             reports_host_ids: true,
             schema: Schema::Complete,
             survivors: None,
@@ -162,6 +180,22 @@ impl Cluster {
             state: Arc::new(Mutex::new(state)),
             notices: MemoryStore::new(),
             epoch: Instant::now(),
+            has_ring_record: true,
+        }
+    }
+
+    /// Returns the same cluster for a client that always applies the store-wide rule (S24).
+    pub(super) fn without_ring_record(&self) -> Self {
+        Self { has_ring_record: false, ..self.clone() }
+    }
+
+    /// Copies the latest state of each row to all of its running replicas.
+    pub(super) fn repair(&self) {
+        let tables = self.state().tables.clone();
+        for name in tables.iter().flat_map(|tables| tables.timestamps.keys()) {
+            let state = self.state();
+            let nodes = state.holders(name);
+            Request { state, nodes, writers: Vec::new() }.row(name);
         }
     }
 
@@ -178,6 +212,10 @@ impl Cluster {
         1000 + self.epoch.elapsed().as_secs().cast_signed()
     }
 
+    fn hides(&self, scope: &str) -> bool {
+        !self.has_ring_record && scope.starts_with(RING_RECORD)
+    }
+
     fn require(&self, schema: Schema) -> StoreResult<()> {
         if self.state().schema < schema {
             return Err(StoreError::new(StoreErrorKind::Refused, "a table does not exist"));
@@ -185,7 +223,12 @@ impl Cluster {
         Ok(())
     }
 
-    async fn request(&self, level: Level, deadline: Instant) -> StoreResult<Request<'_>> {
+    async fn request(
+        &self,
+        level: Level,
+        key: Option<&SequenceName>,
+        deadline: Instant,
+    ) -> StoreResult<Request<'_>> {
         let round_trip = self.state().round_trip;
         if timeout_at(deadline, sleep(round_trip)).await.is_err() {
             return Err(StoreError::new(StoreErrorKind::Unknown, "no response"));
@@ -195,13 +238,10 @@ impl Cluster {
         let mut state = self.state();
         state.reads_from_all += u32::from(level == Level::All);
 
-        let mut nodes: Vec<_> = (0..3).filter(|node| state.started[*node].is_some()).collect();
-        match (level, nodes.len()) {
-            (Level::Quorum, 3) => nodes.retain(|node| Some(*node) != state.slowest),
-            (Level::Quorum, 2) | (Level::All, 3) => {}
-            _ => return Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down")),
-        }
-        Ok(Request { state, nodes })
+        let Some(Participants { readers, writers }) = state.participants(level, key) else {
+            return Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down"));
+        };
+        Ok(Request { state, nodes: readers, writers })
     }
 }
 
@@ -221,8 +261,9 @@ impl Interceptor for Cluster {
     }
 
     fn host_ids(&self) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
-        let State { host_ids, reports_host_ids, .. } = *self.state();
-        reports_host_ids.then(|| Box::pin(async move { Ok(host_ids.into()) }) as _)
+        let state = self.state();
+        let host_ids = state.host_ids.iter().copied().collect();
+        state.reports_host_ids.then(|| Box::pin(async move { Ok(host_ids) }) as _)
     }
 
     fn notices(&self) -> Option<&dyn Notices> {
@@ -238,13 +279,7 @@ impl Interceptor for Cluster {
     }
 
     fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
-        Some(Box::pin(async {
-            let status =
-                |started| NodeStatus::new(started, self.now(), NodeStatus::DEFAULT_SYNC_PERIOD);
-            let statuses = self.state().started.map(|started| started.map(status));
-            let all = self.state().host_ids.into_iter().zip(statuses).collect();
-            Nodes { replicas: 3, all, ..Nodes::default() }
-        }))
+        Some(Box::pin(async { self.state().poll(self.now()) }))
     }
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
@@ -257,7 +292,7 @@ impl Interceptor for Cluster {
         name: &SequenceName,
         deadline: Instant,
     ) -> StoreResult<Option<Row>> {
-        Ok(self.request(Level::Quorum, deadline).await?.row(name))
+        Ok(self.request(Level::Quorum, Some(name), deadline).await?.row(name))
     }
 
     async fn read_birth(
@@ -270,7 +305,7 @@ impl Interceptor for Cluster {
     }
 
     async fn confirm_absent(&self, name: &SequenceName, deadline: Instant) -> StoreResult<bool> {
-        let mut request = self.request(Level::All, deadline).await?;
+        let mut request = self.request(Level::All, Some(name), deadline).await?;
         Ok(request.row(name).is_none() && request.creation(name).is_none())
     }
 
@@ -281,7 +316,7 @@ impl Interceptor for Cluster {
         replaces: Option<Uuid>,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum, deadline).await?;
+        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
         if request.creation(name) != replaces {
             return Ok(CONFLICT);
         }
@@ -295,7 +330,7 @@ impl Interceptor for Cluster {
         row: &Row,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum, deadline).await?;
+        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
         if request.row(name).is_some() {
             return Ok(CONFLICT);
         }
@@ -311,12 +346,12 @@ impl Interceptor for Cluster {
         change: Change,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum, deadline).await?;
+        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
         let Some(old) = request.row(name).filter(|row| row.admits(change, expected)) else {
             return Ok(CONFLICT);
         };
         if std::mem::take(&mut request.state.loses_next_swap) {
-            request.nodes = Vec::from_iter(request.state.slowest);
+            request.writers = Vec::from_iter(request.state.slowest);
         }
 
         let new = Row { definition: expected.definition, ..old }.changed(change);
@@ -333,7 +368,7 @@ impl Interceptor for Cluster {
         _: u32,
         deadline: Instant,
     ) -> StoreResult<Vec<Listed>> {
-        let mut request = self.request(Level::Quorum, deadline).await?;
+        let mut request = self.request(Level::Quorum, None, deadline).await?;
         let names = request.names(|tables| &mut tables.timestamps, after).into_iter();
         Ok(names.map(|name| Listed { row: Ok(request.row(&name).unwrap()), name }).collect())
     }
@@ -345,7 +380,7 @@ impl Interceptor for Cluster {
         deadline: Instant,
     ) -> StoreResult<Vec<SequenceName>> {
         Ok(self
-            .request(Level::Quorum, deadline)
+            .request(Level::Quorum, None, deadline)
             .await?
             .names(|tables| &mut tables.creations, after))
     }
@@ -357,7 +392,9 @@ impl Replicas for Cluster {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>> {
-        Box::pin(async move { Ok(self.request(Level::Quorum, deadline).await?.creation(name)) })
+        Box::pin(async move {
+            Ok(self.request(Level::Quorum, Some(name), deadline).await?.creation(name))
+        })
     }
 
     fn read_row_from_all<'a>(
@@ -366,7 +403,7 @@ impl Replicas for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
         Box::pin(async move {
-            let mut request = self.request(Level::All, deadline).await?;
+            let mut request = self.request(Level::All, Some(name), deadline).await?;
             request.creation(name);
             Ok(request.row(name))
         })
@@ -379,14 +416,19 @@ impl Replicas for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
-            Ok(self.request(Level::All, deadline).await?.watermarks(scope, name, Vec::new()))
+            let key = partition(scope, name);
+            Ok(self.request(Level::All, Some(&key), deadline).await?.watermarks(
+                scope,
+                name,
+                Vec::new(),
+            ))
         })
     }
 
     fn list_from_all(&self, deadline: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
         Box::pin(async move {
             Ok(self
-                .request(Level::All, deadline)
+                .request(Level::All, None, deadline)
                 .await?
                 .names(|tables| &mut tables.creations, None))
         })
@@ -406,7 +448,15 @@ impl WatermarkStore for Cluster {
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
-            Ok(self.request(Level::Quorum, deadline).await?.watermarks(scope, name, Vec::new()))
+            if self.hides(scope) {
+                return Ok(Vec::new());
+            }
+            let key = partition(scope, name);
+            Ok(self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
+                scope,
+                name,
+                Vec::new(),
+            ))
         })
     }
 
@@ -419,7 +469,15 @@ impl WatermarkStore for Cluster {
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
-            self.request(Level::Quorum, deadline).await?.watermarks(scope, name, vec![watermark]);
+            if self.hides(scope) {
+                return Err(StoreError::new(StoreErrorKind::NotApplied, "the entry is hidden"));
+            }
+            let key = partition(scope, name);
+            self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
+                scope,
+                name,
+                vec![watermark],
+            );
             if let Some(survivors) = &mut self.state().survivors {
                 let key = (scope.to_owned(), name.clone());
                 watermark.merge_into(survivors.watermarks.entry(key).or_default());
@@ -434,7 +492,7 @@ impl WatermarkStore for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         Box::pin(async move {
-            let Request { state, nodes } = self.request(Level::Quorum, deadline).await?;
+            let Request { state, nodes, .. } = self.request(Level::Quorum, None, deadline).await?;
             let keys = nodes.iter().flat_map(|node| state.tables[*node].watermarks.keys());
             let names: BTreeSet<_> =
                 keys.filter(|key| key.0 == scope).map(|key| key.1.clone()).collect();

@@ -21,7 +21,7 @@ impl Cluster {
     fn copy(&self, first_node: u128, table_id: TableId) -> Self {
         let copy = self.neighbor();
         copy.restore(&self.snapshot(0));
-        copy.state().host_ids = [0, 1, 2].map(|node| Uuid::from_u128(first_node + node));
+        copy.state().host_ids = (first_node..).map(Uuid::from_u128).take(3).collect();
         copy.state().instance = match table_id {
             TableId::Kept => self.state().instance,
             TableId::New => Uuid::from_u128(first_node),

@@ -1,4 +1,4 @@
-//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S41).
+//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S42).
 
 mod cluster;
 mod copies;
@@ -7,7 +7,9 @@ mod node_records;
 mod one_down;
 mod opening;
 mod operator;
+mod placement;
 mod restores;
+mod ring;
 mod simulation;
 
 use std::sync::Arc;

@@ -72,7 +72,7 @@ impl Cluster {
     }
 
     pub(super) async fn restart_all(&self) {
-        self.state().started = [None; 3];
+        self.state().started.fill(None);
         self.start_nodes().await;
     }
 }

@@ -150,7 +150,7 @@ async fn s24_any_nodes_may_share_rows_unless_the_driver_can_place_them() {
         let running = cluster().each(change).start().await;
         let nodes = poll(&running.connect().await.unwrap(), &Nodes::default()).await;
         assert_eq!(nodes.all.len(), 3);
-        assert!(nodes.neighbors.is_empty(), "{nodes:?}");
+        assert!(nodes.ring.is_none(), "{nodes:?}");
     }
 }
 
@@ -165,13 +165,15 @@ async fn a_poll_of_a_large_ring_costs_one_request_for_each_node() {
     let store = store.with_request_timeout(Duration::from_millis(MINUTE)).unwrap();
 
     let first = poll(&store, &Nodes::default()).await;
-    assert_eq!(first.neighbors[&host_id(50)], (48..=52).map(host_id).collect());
+    // The mock's tokens are so small that nearly every row lies in the first range.
+    let ring = first.ring.as_ref().unwrap();
+    assert_eq!(ring.replicas_of(&"orders".parse().unwrap()), (0..3).map(host_id).collect());
 
     let before = running.requests("").len();
     let second = poll(&store, &first).await;
     assert_eq!(second.all.values().flatten().count(), 100);
     assert_eq!(running.requests("").len() - before, 100);
-    assert!(Arc::ptr_eq(&first.neighbors, &second.neighbors), "the ring was computed again");
+    assert!(Arc::ptr_eq(ring, &second.ring.unwrap()), "the ring was computed again");
 }
 
 #[tokio::test]
@@ -224,4 +226,36 @@ async fn s24_the_first_poll_does_not_identify_cassandra_again() {
         nodes.all.values().map(|node| node.unwrap().sync_period.as_secs()).collect();
     assert_eq!(periods, [0, 10, 10]);
     assert!(running.requests("SELECT * FROM system.local").len() <= nodes.all.len());
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s42_a_poll_that_may_show_a_crash_confirms_the_ring() {
+    const MEMBERS: &str = "SELECT host_id, partitioner, tokens FROM system.local";
+
+    for (silent, has_restarted, is_confirmed) in
+        [(0, false, false), (1, false, false), (2, false, true), (0, true, true)]
+    {
+        let mut cluster = cluster();
+        for node in cluster.nodes.iter_mut().rev().take(silent) {
+            node.refuse("gossip_generation", DbError::Overloaded, "overloaded");
+        }
+        let running = cluster.start().await;
+        let store = running.connect().await.unwrap();
+
+        let mut first = poll(&store, &Nodes::default()).await;
+        // A second poll lets the requests of the first arrive at the nodes that were slower.
+        poll(&store, &first).await;
+        if has_restarted {
+            first.all.get_mut(&host_id(0)).unwrap().as_mut().unwrap().started -= 1;
+        }
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(4)).await;
+        tokio::time::resume();
+
+        let before = running.requests(MEMBERS).len();
+        let second = poll(&store, &first).await;
+        assert!(second.refusal.is_none() && second.ring.is_some(), "{second:?}");
+        assert_eq!(running.requests(MEMBERS).len() > before, is_confirmed, "{silent} silent");
+    }
 }

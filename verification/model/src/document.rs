@@ -2,7 +2,7 @@
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{changes, claims, crash, keys, lease, moves, rollback, sequence};
+use crate::{changes, claims, crash, keys, lease, moves, ring, rollback, sequence};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
@@ -14,6 +14,8 @@ pub fn render() -> Result<String, &'static str> {
     sections(keys::SUITE.sections, &mut parts)?;
     parts.push(include_str!("crash/preface.md").to_owned());
     sections(crash::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("ring/preface.md").to_owned());
+    sections(ring::SUITE.sections, &mut parts)?;
     parts.push(include_str!("moves/preface.md").to_owned());
     sections(moves::SUITE.sections, &mut parts)?;
     parts.push(include_str!("claims/preface.md").to_owned());

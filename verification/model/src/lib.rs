@@ -1,7 +1,7 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`], [`claims`], [`changes`] and
-//! [`lease`] models are explored exhaustively.
+//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`ring`], [`moves`], [`claims`], [`changes`]
+//! and [`lease`] models are explored exhaustively.
 //!
 //! The [`checker`] verifies their invariants under the rules of
 //! `docs/design.md`, then breaks each rule in turn and finds the shortest counterexample. The
@@ -28,5 +28,6 @@ pub mod document;
 pub mod keys;
 pub mod lease;
 pub mod moves;
+pub mod ring;
 pub mod rollback;
 pub mod sequence;

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{changes, claims, crash, document, keys, lease, moves, rollback, sequence};
+use lamport_seq_model::{
+    changes, claims, crash, document, keys, lease, moves, ring, rollback, sequence,
+};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -50,7 +52,7 @@ fn main() -> ExitCode {
     } else if args.keys {
         run(&keys::SUITE, &args)
     } else if args.crashes {
-        run(&crash::SUITE, &args)
+        [run(&crash::SUITE, &args), run(&ring::SUITE, &args)].concat()
     } else if args.claims {
         [run(&claims::SUITE, &args), run(&changes::SUITE, &args)].concat()
     } else if args.leases {
@@ -61,6 +63,7 @@ fn main() -> ExitCode {
             run(&rollback::SUITE, &args),
             run(&keys::SUITE, &args),
             run(&crash::SUITE, &args),
+            run(&ring::SUITE, &args),
             run(&moves::SUITE, &args),
             run(&claims::SUITE, &args),
             run(&changes::SUITE, &args),

@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{changes, claims, crash, document, keys, moves, rollback, sequence};
+use lamport_seq_model::{changes, claims, crash, document, keys, moves, ring, rollback, sequence};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -88,6 +88,45 @@ fn crash_counterexamples_disappear_under_the_unmodified_rules() {
 }
 
 #[test]
+fn ring_properties_hold() {
+    assert_holds(&ring::SUITE);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn ring_properties_hold_in_the_full_setups() {
+    ring::SUITE.exhaustive.iter().map(check_setup).for_each(assert_passes);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn ring_counterexamples_disappear_under_the_unmodified_rules() {
+    for case in ring::SUITE.cases().filter(|case| case.rules.is_some()) {
+        assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
+    }
+}
+
+/// Returns the setup of the case `stale-ring`: three replicas, two crashes and one ring change.
+fn changing_ring() -> ring::setup::Setup {
+    let case = ring::SUITE.cases().find(|case| case.name == "stale-ring");
+    case.expect("the case should exist").setup
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn the_ring_must_be_read_again_while_two_nodes_remain_silent() {
+    let setup = ring::setup::Setup { crashes: 3, ..changing_ring() };
+    let flaw = ring::setup::Flaw::StaleRingWhileSilent;
+    assert!(!setup.exhaust(Some(flaw)).violations.is_empty());
+}
+
+#[test]
+fn a_ring_that_changes_back_can_hide_a_crash() {
+    let setup = ring::setup::Setup { ring_changes: 2, ..changing_ring() };
+    assert!(!setup.exhaust(None).violations.is_empty());
+}
+
+#[test]
 fn move_properties_hold() {
     assert_holds(&moves::SUITE);
 }
@@ -157,6 +196,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&rollback::SUITE),
         names(&keys::SUITE),
         names(&crash::SUITE),
+        names(&ring::SUITE),
         names(&moves::SUITE),
         names(&claims::SUITE),
         names(&changes::SUITE),
@@ -186,6 +226,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "loss-exceeds-margin",
             "first-record-lost",
             "drop-lost",
+            "missed-write",
             "both-databases-lose",
             "reservation-spans-losses",
             "declaration-lost",
@@ -203,6 +244,7 @@ fn the_design_links_to_every_case() {
         names(&rollback::SUITE).0,
         names(&keys::SUITE).0,
         names(&crash::SUITE).0,
+        names(&ring::SUITE).0,
         names(&moves::SUITE).0,
         names(&claims::SUITE).0,
         names(&changes::SUITE).0,

@@ -71,7 +71,8 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
-/// Injects faults into one node with default durability settings, and then into three.
+/// Injects faults into one node with default durability settings, then into three, and in a full run
+/// into five.
 pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
     let (on_one_node, on_three_nodes): (&[&str], &[&str]) = match coverage {
         Coverage::Short => (&["::stock_"], &[POWER_LOSS]),
@@ -92,6 +93,11 @@ pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result
             let tests = named_tests(&coverage.find_tests(filter, &[])?, 1);
             passed += on_stock_nodes(cluster, nodes, tests, &lseq)?;
         }
+    }
+
+    if coverage == Coverage::Full {
+        let tests = named_tests(&coverage.find_tests("::five_nodes_", &[])?, 1);
+        passed += on_stock_nodes(cluster, 5, tests, &optimized_lseq()?)?;
     }
     Ok(passed)
 }

@@ -9,6 +9,7 @@ mod follow;
 pub(crate) mod health;
 mod hints;
 mod keys;
+mod large_cluster;
 mod lifecycle;
 mod limits;
 mod load;

@@ -64,7 +64,7 @@ fn have_changed(old: &Nodes, new: &Nodes) -> bool {
     });
     has_started
         || old.replicas != new.replicas
-        || old.neighbors != new.neighbors
+        || old.ring_checksum() != new.ring_checksum()
         || old.all.keys().ne(new.all.keys())
 }
 

@@ -11,16 +11,19 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::runtime::boxed;
-use crate::store::StoreError;
 use crate::store::cql::executor::Executor;
 use crate::store::cql::identify::no_local_row;
 use crate::store::cql::schema::query::{Query, first_response_of};
+use crate::store::{StoreError, Token};
 
-const LOCAL: &str = "SELECT host_id, partitioner FROM system.local WHERE key = 'local'";
-const PEERS: &str = "SELECT host_id, rpc_address FROM system.peers";
+const LOCAL: &str = "SELECT host_id, partitioner, tokens FROM system.local WHERE key = 'local'";
+const PEERS: &str = "SELECT host_id, rpc_address, tokens FROM system.peers";
 
 /// How many nodes are asked at once, so that one that hangs causes no delay.
 const NODES_ASKED: usize = 2;
+
+/// The `tokens` column, which is null until a node has joined the ring.
+type Tokens = Option<Vec<String>>;
 
 /// One node's description of the cluster.
 pub(super) struct Members {
@@ -29,6 +32,8 @@ pub(super) struct Members {
     pub(super) strategy: Option<Strategy>,
     /// With any other partitioner, the driver gives each node a random token.
     pub(super) uses_murmur3: bool,
+    /// The tokens of the Murmur3 partitioner, each with the host ID of its node.
+    tokens: BTreeSet<(Token, Uuid)>,
 }
 
 impl Members {
@@ -52,23 +57,27 @@ impl Members {
             "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = '{keyspace}'"
         );
         let (local, peers, mut keyspaces) = try_join3(
-            node.rows::<(Uuid, Option<String>)>(LOCAL),
-            node.rows::<(Option<Uuid>, Option<IpAddr>)>(PEERS),
+            node.rows::<(Uuid, Option<String>, Tokens)>(LOCAL),
+            node.rows::<(Option<Uuid>, Option<IpAddr>, Tokens)>(PEERS),
             node.rows::<(HashMap<String, String>,)>(&replication),
         )
         .await?;
-        let (own_id, partitioner) = local.into_iter().next().ok_or_else(no_local_row)?;
+        let (own_id, partitioner, own_tokens) =
+            local.into_iter().next().ok_or_else(no_local_row)?;
 
         let mut ids = BTreeSet::from([own_id]);
+        let mut tokens = BTreeSet::from_iter(parse_tokens(own_id, own_tokens));
         for peer in peers {
             // A node that was removed can leave a partial row behind.
-            if let (Some(id), Some(_address)) = peer {
+            if let (Some(id), Some(_address), held) = peer {
                 ids.insert(id);
+                tokens.extend(parse_tokens(id, held));
             }
         }
 
         Ok(Self {
             ids,
+            tokens,
             strategy: keyspaces.pop().and_then(|(options,)| strategy(options)),
             uses_murmur3: partitioner.is_some_and(|name| name.ends_with("Murmur3Partitioner")),
         })
@@ -79,11 +88,16 @@ impl Members {
         self.ids.iter().copied().filter(|id| driver.get_node_by_host_id(*id).is_none()).collect()
     }
 
-    /// Returns whether the driver has other nodes, or another replication of `keyspace`.
+    /// Returns whether the driver has other nodes or tokens, or another replication of `keyspace`.
     pub(super) fn differ_from(&self, driver: &ClusterState, keyspace: &str) -> bool {
         let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
         let strategies = self.strategy.as_ref().zip(driver.get_keyspace(keyspace));
-        known != self.ids || strategies.is_some_and(|(own, keyspace)| *own != keyspace.strategy)
+        let ring = driver.replica_locator().ring().iter();
+        let tokens: BTreeSet<_> = ring.map(|(token, node)| (token.value(), node.host_id)).collect();
+
+        known != self.ids
+            || strategies.is_some_and(|(own, keyspace)| *own != keyspace.strategy)
+            || (self.uses_murmur3 && tokens != self.tokens)
     }
 
     /// Returns the number of replicas of a row, or 0 if that is unknown.
@@ -97,6 +111,10 @@ impl Members {
         };
         wanted.min(self.ids.len())
     }
+}
+
+fn parse_tokens(id: Uuid, tokens: Tokens) -> impl Iterator<Item = (Token, Uuid)> {
+    tokens.into_iter().flatten().filter_map(move |token| Some((token.parse().ok()?, id)))
 }
 
 fn strategy(mut options: HashMap<String, String>) -> Option<Strategy> {

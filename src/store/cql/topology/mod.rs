@@ -24,7 +24,6 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use self::members::Members;
-use self::placement::ReplicaSets;
 use super::executor::Executor;
 use super::{CqlOptions, CqlStore, connection};
 use crate::error::Error;
@@ -41,6 +40,9 @@ const INCOMPLETE_LIFETIME: Duration = Duration::from_secs(10);
 /// The same when the driver and the system tables have only just begun to differ.
 const MIN_LIFETIME: Duration = Duration::from_secs(1);
 
+/// A topology of this age needs no confirmation. It includes one that was read for the same poll.
+const RECENT: Duration = Duration::from_secs(3);
+
 /// The nodes of the cluster at one time.
 pub(super) struct Topology {
     /// The nodes that can hold a row, without their statuses.
@@ -49,10 +51,11 @@ pub(super) struct Topology {
     pub(super) unknown: BTreeSet<Uuid>,
     /// The session that the [targets](Self::targets) belong to.
     pub(super) executor: Arc<Executor>,
-    replica_sets: ReplicaSets,
     driver: Arc<ClusterState>,
     /// Since when the driver and the system tables differ.
     differs_since: Option<Instant>,
+    /// When the system tables were last compared with the driver.
+    confirmed_at: Mutex<Instant>,
     expires: Instant,
 }
 
@@ -142,7 +145,7 @@ impl Discovery {
         // The search may have refreshed the metadata, or opened another session.
         let executor = self.executor().clone();
         let driver = executor.session.get_cluster_state();
-        let (holders, replica_sets) = placement::holders(&members, &driver, &executor.tables);
+        let holders = placement::holders(&members, &driver, &executor.tables);
         let unknown = members.unknown_to(&driver);
         let mut lifetime = if unknown.is_empty() { LIFETIME } else { INCOMPLETE_LIFETIME };
 
@@ -160,13 +163,35 @@ impl Discovery {
             holders,
             unknown,
             executor,
-            replica_sets,
             driver,
             differs_since,
+            confirmed_at: Mutex::new(Instant::now()),
             expires,
         });
         *lock(&self.latest) = Some(topology.clone());
         Ok(topology)
+    }
+
+    /// Returns whether the ring of `topology` is still in force. Asks the nodes unless it was read
+    /// only just now, because the driver can take a minute to notice a change.
+    pub(super) async fn confirm_ring(
+        &self,
+        topology: &Topology,
+        deadline: Instant,
+    ) -> Result<bool, StoreError> {
+        if topology.holders.ring.is_none() || lock(&topology.confirmed_at).elapsed() < RECENT {
+            return Ok(true);
+        }
+
+        let members = Members::read(&topology.executor, deadline).await;
+        let keyspace = &topology.executor.tables.keyspace;
+        let is_confirmed = members.map(|members| !members.differ_from(&topology.driver, keyspace));
+        if matches!(is_confirmed, Ok(true)) {
+            *lock(&topology.confirmed_at) = Instant::now();
+        } else {
+            *lock(&self.latest) = None;
+        }
+        is_confirmed
     }
 
     fn executor(&self) -> &Arc<Executor> {

@@ -4,45 +4,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use scylla::cluster::ClusterState;
-use scylla::routing::Token;
-use uuid::Uuid;
+use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 
 use super::is_placeholder;
 use super::members::Members;
-use crate::store::Nodes;
 use crate::store::cql::tables::Tables;
-
-/// Each set of nodes that holds the replicas of a row, with one of its tokens.
-pub(super) type ReplicaSets = BTreeMap<BTreeSet<Uuid>, Token>;
+use crate::store::{Nodes, Ring, Token};
+use crate::values::SequenceName;
 
 /// Returns the nodes that can hold a row, without their statuses. Unless `members` confirms the
-/// driver's token ring, that is every node, any two of them may share a row, and no replica set
-/// is known.
-pub(super) fn holders(
-    members: &Members,
-    driver: &ClusterState,
-    tables: &Tables,
-) -> (Nodes, ReplicaSets) {
+/// driver's token ring, that is every node, and any two of them may share a row.
+pub(super) fn holders(members: &Members, driver: &ClusterState, tables: &Tables) -> Nodes {
     from_ring(members, driver, tables).unwrap_or_else(|| {
         // The driver may have heard of a new node sooner than the node that was asked.
         let known = driver.get_nodes_info().iter().filter(|node| !is_placeholder(node));
         let ids = known.map(|node| node.host_id).chain(members.ids.iter().copied());
-        (Nodes { replicas: members.replicas(), ..Nodes::silent(ids) }, ReplicaSets::new())
+        Nodes { replicas: members.replicas(), ..Nodes::silent(ids) }
     })
 }
 
-/// Finds the nodes that hold the keyspace, and which of them share rows, in the driver's token
+/// Finds the nodes that hold the keyspace, and the replicas of each row, in the driver's token
 /// ring. Returns `None` unless the ring agrees with `members`, which come from the system tables.
-fn from_ring(
-    members: &Members,
-    driver: &ClusterState,
-    tables: &Tables,
-) -> Option<(Nodes, ReplicaSets)> {
+fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Option<Nodes> {
     let keyspace = driver.get_keyspace(&tables.keyspace)?;
-    let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
     let is_confirmed = members.uses_murmur3
-        && members.ids == known
-        && members.strategy.as_ref() == Some(&keyspace.strategy);
+        && members.strategy.is_some()
+        && !members.differ_from(driver, &tables.keyspace);
     // Tablets are placed independently of the ring.
     if !is_confirmed || keyspace.tablet_based {
         return None;
@@ -52,25 +39,19 @@ fn from_ring(
     let locator = driver.replica_locator();
     let any_datacenter = None;
 
-    // Find the fewest replicas that any token has, and the nodes with which each node shares rows.
-    let mut replicas = known.len();
-    let mut neighbors = BTreeMap::<Uuid, BTreeSet<Uuid>>::new();
-    let mut replica_sets = ReplicaSets::new();
+    let mut ranges = BTreeMap::<Token, BTreeSet<_>>::new();
     for (token, _) in locator.ring().iter() {
         let owners = locator.replicas_for_token(*token, &keyspace.strategy, any_datacenter, &table);
-        let owners: BTreeSet<_> = owners.into_iter().map(|(node, _)| node.host_id).collect();
-        replicas = replicas.min(owners.len());
-        for owner in &owners {
-            neighbors.entry(*owner).or_default().extend(&owners);
-        }
-        replica_sets.insert(owners, *token);
+        ranges.insert(token.value(), owners.into_iter().map(|(node, _)| node.host_id).collect());
     }
 
-    if neighbors.is_empty() {
-        return None;
-    }
-
+    let replicas = ranges.values().map(BTreeSet::len).min().filter(|fewest| *fewest > 0)?;
+    let ring = Some(Arc::new(Ring::new(&ranges, token_of)?));
     // The nodes count as silent until a poll fills in their status.
-    let holders = Nodes::silent(neighbors.keys().copied());
-    Some((Nodes { replicas, neighbors: Arc::new(neighbors), ..holders }, replica_sets))
+    Some(Nodes { replicas, ring, ..Nodes::silent(ranges.into_values().flatten()) })
+}
+
+/// The name is the partition key of both a sequence's row and its creation record.
+fn token_of(name: &SequenceName) -> Token {
+    Murmur3Partitioner.hash_one(name.as_str().as_bytes()).value()
 }

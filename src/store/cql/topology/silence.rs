@@ -10,7 +10,6 @@ use std::sync::Arc;
 use scylla::cluster::Node;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
-use scylla::routing::Token;
 use scylla::statement::{Consistency, Statement};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -20,7 +19,7 @@ use crate::runtime::concurrent::join_all;
 use crate::store::cql::executor::Values;
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::cql::tables::Tables;
-use crate::store::{Nodes, Silence};
+use crate::store::{Nodes, Silence, Token};
 
 impl Topology {
     /// Asks about the `doubted` nodes that are silent in `nodes`, in at most one request each.
@@ -40,12 +39,12 @@ impl Topology {
         // Compare the number of replicas that are alive with the number that have responded.
         let mut requests = Vec::new();
         let mut has_quorum = false;
-        for (replicas, token) in &self.replica_sets {
+        for (replicas, rows) in nodes.ring.iter().flat_map(|ring| ring.replica_sets()) {
             let responding = replicas.iter().filter(|id| !nodes.is_silent(**id)).count();
             has_quorum |= responding > replicas.len() / 2;
             if !unasked.is_disjoint(replicas) {
                 unasked.retain(|id| !replicas.contains(id));
-                let alive = self.count_alive(coordinator, *token, replicas.len(), deadline);
+                let alive = self.count_alive(coordinator, rows.sample(), replicas.len(), deadline);
                 requests.push(async move { Some(alive.await?.cmp(&responding)) });
             }
         }
@@ -71,7 +70,7 @@ impl Topology {
         deadline: Instant,
     ) -> Option<usize> {
         let table = self.executor.tables.cql(Tables::COUNTERS);
-        let cql = format!("SELECT name FROM {table} WHERE token(name) = {}", token.value());
+        let cql = format!("SELECT name FROM {table} WHERE token(name) = {token}");
         let target = NodeIdentifier::Node(coordinator.clone());
         let policy = SingleTargetLoadBalancingPolicy::new(target, None);
 

@@ -1,0 +1,169 @@
+//! Which nodes of a cluster hold which rows (S42).
+//!
+//! A row's *token* is a hash of its name. The *ring* divides the tokens into ranges, and gives each
+//! range to a set of nodes, its replicas.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crc::{CRC_64_XZ, Crc};
+use uuid::Uuid;
+
+use crate::values::SequenceName;
+
+const CHECKSUM: Crc<u64> = Crc::<u64>::new(&CRC_64_XZ);
+
+/// The position of a row in the ring.
+pub(crate) type Token = i64;
+
+/// The placement of a store's rows.
+#[derive(Debug)]
+pub struct Ring {
+    replica_sets: BTreeMap<BTreeSet<Uuid>, Rows>,
+    token_of: fn(&SequenceName) -> Token,
+    checksum: Uuid,
+}
+
+impl Ring {
+    /// Builds a ring from the last token of each range and the host IDs of its replicas. The tokens
+    /// after the highest one belong to the first range. Returns `None` if there is no range.
+    pub fn new(
+        ranges: &BTreeMap<i64, BTreeSet<Uuid>>,
+        token_of: fn(&SequenceName) -> i64,
+    ) -> Option<Self> {
+        let wrapped = (&Token::MAX, ranges.values().next()?);
+        let mut by_replicas = BTreeMap::<BTreeSet<Uuid>, Vec<(Token, Token)>>::new();
+        let mut first = Token::MIN;
+
+        for (&last, replicas) in ranges.iter().chain([wrapped]) {
+            let held = by_replicas.entry(replicas.clone()).or_default();
+            match held.last_mut() {
+                // Adjacent ranges are joined, so that the result depends only on the placement.
+                Some((_, end)) if *end + 1 == first => *end = last,
+                _ => held.push((first, last)),
+            }
+
+            let Some(next) = last.checked_add(1) else { break };
+            first = next;
+        }
+
+        let replica_sets: BTreeMap<_, _> =
+            by_replicas.into_iter().map(|(nodes, held)| (nodes, Rows(held.into()))).collect();
+        Some(Self { checksum: checksum(&replica_sets), replica_sets, token_of })
+    }
+
+    /// Returns each set of nodes that holds the replicas of some rows, with those rows.
+    pub(crate) fn replica_sets(&self) -> impl Iterator<Item = (&BTreeSet<Uuid>, &Rows)> {
+        self.replica_sets.iter()
+    }
+
+    pub(crate) fn token_of(&self, name: &SequenceName) -> Token {
+        (self.token_of)(name)
+    }
+
+    /// Returns the host IDs of the nodes that hold the row of a sequence.
+    pub fn replicas_of(&self, name: &SequenceName) -> BTreeSet<Uuid> {
+        let row = Some(self.token_of(name));
+        let holders = self.replica_sets().find(|(_, rows)| rows.may_include(row));
+        holders.map(|(nodes, _)| nodes.clone()).unwrap_or_default()
+    }
+
+    /// Returns a value that changes whenever a row gets other replicas.
+    pub(crate) fn checksum(&self) -> Uuid {
+        self.checksum
+    }
+}
+
+/// Clients store the result, so this must stay as `docs/formats.md` describes it.
+fn checksum(replica_sets: &BTreeMap<BTreeSet<Uuid>, Rows>) -> Uuid {
+    let mut digest = CHECKSUM.digest();
+    for (nodes, Rows(ranges)) in replica_sets {
+        for node in nodes {
+            digest.update(node.as_bytes());
+        }
+        for (first, last) in ranges.iter() {
+            digest.update(&first.to_be_bytes());
+            digest.update(&last.to_be_bytes());
+        }
+    }
+    Uuid::from_u64_pair(0, digest.finalize())
+}
+
+/// The rows in one or more ranges, each of which has a first and a last token.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rows(Arc<[(Token, Token)]>);
+
+impl Rows {
+    const WHOLE_RING: [(Token, Token); 1] = [(Token::MIN, Token::MAX)];
+
+    pub(crate) fn all() -> Self {
+        Self(Self::WHOLE_RING.into())
+    }
+
+    pub(crate) fn is_all(&self) -> bool {
+        *self.0 == Self::WHOLE_RING
+    }
+
+    /// Returns whether these rows include the one with this token. `None` stands for any row.
+    pub(crate) fn may_include(&self, row: Option<Token>) -> bool {
+        row.is_none_or(|token| self.0.iter().any(|(first, last)| (*first..=*last).contains(&token)))
+    }
+
+    /// Returns the token of one of these rows.
+    pub(crate) fn sample(&self) -> Token {
+        self.0.last().map_or(Token::MAX, |(_, last)| *last)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nodes(ids: &[u128]) -> BTreeSet<Uuid> {
+        ids.iter().copied().map(Uuid::from_u128).collect()
+    }
+
+    /// Returns a ring in which the name of a sequence is its token.
+    fn ring(ranges: &[(Token, &[u128])]) -> Ring {
+        let ranges = ranges.iter().map(|(last, ids)| (*last, nodes(ids))).collect();
+        Ring::new(&ranges, |name| name.as_str().parse().unwrap()).unwrap()
+    }
+
+    #[test]
+    fn a_range_ends_with_its_token_and_the_first_one_wraps_around() {
+        let ring = ring(&[(10, &[1, 2]), (20, &[2, 3]), (30, &[3, 1])]);
+        for (token, replicas) in [
+            (0, [1, 2]),
+            (10, [1, 2]),
+            (11, [2, 3]),
+            (30, [1, 3]),
+            (31, [1, 2]),
+            (i64::MAX, [1, 2]),
+        ] {
+            let name = token.to_string().parse().unwrap();
+            assert_eq!(ring.replicas_of(&name), nodes(&replicas), "{token}");
+        }
+    }
+
+    #[test]
+    fn the_checksum_changes_exactly_if_a_row_has_other_replicas() {
+        let original = ring(&[(10, &[1, 2]), (20, &[2, 3])]).checksum();
+        assert_eq!(
+            original.to_string(),
+            "00000000-0000-0000-dfc6-6446cb208174",
+            "the stored form has changed"
+        );
+
+        assert_eq!(ring(&[(5, &[1, 2]), (10, &[1, 2]), (20, &[2, 3])]).checksum(), original);
+        assert_eq!(ring(&[(10, &[1, 2]), (20, &[2, 3]), (i64::MAX, &[1, 2])]).checksum(), original);
+        assert_ne!(ring(&[(11, &[1, 2]), (20, &[2, 3])]).checksum(), original);
+        assert_ne!(ring(&[(10, &[1, 2]), (20, &[2, 4])]).checksum(), original);
+        assert_ne!(ring(&[(10, &[2, 3]), (20, &[1, 2])]).checksum(), original);
+    }
+
+    #[test]
+    fn nodes_that_hold_every_range_hold_all_rows() {
+        let ring = ring(&[(10, &[1, 2, 3]), (20, &[1, 2, 3])]);
+        assert!(ring.replica_sets().map(|(_, rows)| rows).eq([&Rows::all()]));
+    }
+}

@@ -1,0 +1,162 @@
+//! Real clients on more nodes than replicas, which lose their unsynced writes in a crash (S42).
+
+mod rules;
+mod simulation;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use lamport_seq::store::Ring;
+use uuid::Uuid;
+
+use super::*;
+
+/// The number of IDs that a skip leaves out.
+const SKIP: i64 = 1_000_000;
+
+/// Spreads the names evenly over the ring.
+fn token_of(name: &SequenceName) -> i64 {
+    let mix = |seed, byte| fastrand::Rng::with_seed(seed ^ u64::from(byte)).u64(..);
+    name.as_str().bytes().fold(0, mix).cast_signed()
+}
+
+/// A cluster in which each node holds one range, and so do the nodes after it.
+struct Large {
+    cluster: Cluster,
+    /// What each node has synced. Nodes sync only when a test says so, or another node starts.
+    disks: Arc<Mutex<Vec<Tables>>>,
+    /// The nodes in the order of the ring.
+    order: Mutex<Vec<usize>>,
+    replicas: usize,
+}
+
+impl Large {
+    /// Returns a store with `skip-ahead`.
+    async fn start(nodes: usize, replicas: usize) -> Self {
+        let cluster = Cluster::with_nodes(nodes);
+        let disks = Arc::new(Mutex::new(vec![Tables::default(); nodes]));
+        let large = Self { cluster, disks, order: Mutex::new((0..nodes).collect()), replicas };
+        large.place_rows();
+
+        let catalog = Catalog::new(&large.cluster.connect());
+        declare(&catalog, Declaration::Skip { allows_keys: false }).await.unwrap();
+        large.sync();
+        large
+    }
+
+    fn place_rows(&self) {
+        let order = self.order.lock().unwrap();
+        let mut state = self.cluster.state();
+        let width = u64::MAX / order.len() as u64;
+
+        let mut ranges = BTreeMap::new();
+        for first in 0..order.len() {
+            let holders = order.iter().cycle().skip(first).take(self.replicas);
+            let last_token = i64::MIN.saturating_add_unsigned(width * (first as u64 + 1));
+            ranges.insert(last_token, holders.map(|node| state.host_ids[*node]).collect());
+        }
+        state.ring = Ring::new(&ranges, token_of).map(Arc::new);
+        state.replicas = self.replicas;
+    }
+
+    /// Lets two nodes exchange their places in the ring and their data, as if each had streamed it
+    /// to the other.
+    fn exchange(&self, a: usize, b: usize) {
+        for node in self.order.lock().unwrap().iter_mut().filter(|node| [a, b].contains(node)) {
+            *node = a + b - *node;
+        }
+        self.cluster.state().tables.swap(a, b);
+        self.place_rows();
+        self.sync();
+    }
+
+    /// Creates a sequence whose replicas are `first` and the nodes after it.
+    async fn create_on(&self, first: usize, definition: Definition) -> String {
+        let text = {
+            let state = self.cluster.state();
+            let holders = state.host_ids.iter().cycle().skip(first).take(self.replicas);
+            let holders: BTreeSet<Uuid> = holders.copied().collect();
+            let ring = state.ring.as_ref().unwrap();
+            let is_free = |text: &str| !state.tables[first].creations.contains_key(&name(text));
+            let mut texts = (0..1000).map(|number| format!("s{number}"));
+            texts.find(|text| ring.replicas_of(&name(text)) == holders && is_free(text)).unwrap()
+        };
+
+        Catalog::new(&self.cluster.connect()).create(text.as_str(), definition).await.unwrap();
+        self.sync();
+        text
+    }
+
+    fn sync(&self) {
+        self.disks.lock().unwrap().clone_from(&self.cluster.state().tables);
+    }
+
+    /// Makes all nodes sync every 10 seconds from now on, like Cassandra by default.
+    fn sync_periodically(&self) {
+        let (cluster, disks) = (self.cluster.clone(), self.disks.clone());
+        tokio::spawn(async move {
+            loop {
+                sleep(10 * SECOND).await;
+                disks.lock().unwrap().clone_from(&cluster.state().tables);
+            }
+        });
+    }
+
+    fn lose_power(&self, nodes: &[usize]) {
+        let disks = self.disks.lock().unwrap();
+        let mut state = self.cluster.state();
+        for &node in nodes {
+            state.started[node] = None;
+            state.tables[node] = disks[node].clone();
+        }
+    }
+
+    /// Starts nodes, which serve as replicas but do not respond to clients yet.
+    async fn start_unseen(&self, nodes: &[usize]) {
+        sleep(5 * SECOND).await;
+        let started = self.cluster.now();
+        sleep(6 * SECOND).await;
+        self.sync();
+
+        let mut state = self.cluster.state();
+        for &node in nodes {
+            state.started[node] = Some(started);
+            state.unseen.insert(node);
+        }
+    }
+
+    fn reveal(&self) {
+        self.cluster.state().unseen.clear();
+    }
+
+    async fn start_nodes(&self, nodes: &[usize]) {
+        self.start_unseen(nodes).await;
+        self.reveal();
+    }
+
+    async fn crash(&self, nodes: &[usize]) {
+        self.lose_power(nodes);
+        self.start_nodes(nodes).await;
+    }
+
+    /// Runs a command, which exits as soon as it has its ID.
+    async fn alloc(&self, text: &str) -> Result<i64, Error> {
+        command(self.cluster.connect(), text).await
+    }
+
+    /// Starts a client, and opens these sequences.
+    async fn serve(&self, store: StoreHandle, names: &[&str]) -> (Client, Vec<Sequence>) {
+        let client = Client::from_handle(store).await.unwrap();
+        let mut sequences = Vec::new();
+        for text in names {
+            sequences.push(client.sequence(*text).block_size(1).prefetch(false).await.unwrap());
+        }
+        (client, sequences)
+    }
+}
+
+/// Does what `lseq alloc` does.
+async fn command(store: StoreHandle, text: &str) -> Result<i64, Error> {
+    lamport_seq::__private::admin::await_skip_of(&Catalog::new(&store), &name(text)).await?;
+    alloc(store, text).await
+}

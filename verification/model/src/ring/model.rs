@@ -1,0 +1,180 @@
+//! The state machine of the ring model, and the transitions of the nodes.
+
+use stateright::{Model, Property};
+
+use super::nodes::Nodes;
+use super::property;
+use super::setup::{Flaw, Setup};
+use super::state::{Action, Release, State, Step, Undone};
+
+#[derive(Clone, Debug)]
+pub(super) struct RingModel {
+    pub(super) setup: Setup,
+    pub(super) flaw: Option<Flaw>,
+}
+
+impl RingModel {
+    pub(super) fn has(&self, flaw: Flaw) -> bool {
+        self.flaw == Some(flaw)
+    }
+
+    /// Returns the nodes that may crash next. Replicas that have never crashed and cannot leave
+    /// the row are interchangeable, so the first of them stands for all.
+    fn may_crash(&self, state: &State) -> Nodes {
+        if state.crashes == self.setup.crashes {
+            return Nodes::NONE;
+        }
+        let movable =
+            if self.setup.ring_changes > 0 { self.setup.exchanged() } else { Nodes::NONE };
+        let interchangeable = state.replicas - movable - state.ever_crashed;
+        let first = interchangeable.members().next().map_or(Nodes::NONE, Nodes::only);
+        (state.up - interchangeable) | first
+    }
+
+    fn crash(&self, state: &mut State, node: u8, undone: Undone) {
+        let crashed = Nodes::only(node);
+        state.crashes += 1;
+        state.ever_crashed = state.ever_crashed | crashed;
+        state.up = state.up - crashed;
+        state.behind = state.behind | (state.unsynced & crashed);
+        state.unsynced = state.unsynced - crashed;
+
+        // The two records are in different partitions, so either can be lost without the other.
+        if let Some(synced) = state.synced_journal {
+            if matches!(undone, Undone::StartTimes | Undone::Both) {
+                state.journal.starts = synced.starts;
+            }
+            if matches!(undone, Undone::Ring | Undone::Both) {
+                state.journal.ring = synced.ring;
+            }
+        }
+
+        for starts in state.all_starts(self.setup.clients) {
+            starts.crash(node);
+        }
+        for client in &mut state.clients {
+            if let Some(view) = &mut client.view {
+                view.crashed = view.crashed | crashed;
+            }
+            // S24 assumes that a confirmation lapses before a node can return, serve, crash and be
+            // reported as down again.
+            client.presumed_down = client.presumed_down - crashed;
+        }
+    }
+
+    fn start(&self, state: &mut State, node: u8) {
+        let running = state.up;
+        state.up = running | Nodes::only(node);
+        for starts in state.all_starts(self.setup.clients) {
+            starts.start(node, running);
+        }
+
+        // A restart takes longer than a sync of the other nodes, and longer than a poll is valid.
+        state.unsynced = Nodes::NONE;
+        if let Some(synced) = &mut state.synced_journal {
+            *synced = state.journal;
+        }
+        for client in &mut state.clients {
+            client.view = client.view.filter(|view| !view.crashed.contains(node));
+        }
+    }
+
+    /// Moves the row from one node to another, which writes the first node's copy to its disk.
+    fn change_ring(&self, state: &mut State) -> Option<()> {
+        let exchanged = self.setup.exchanged();
+        let is_possible =
+            state.ring_changes < self.setup.ring_changes && exchanged.is_subset(state.up);
+
+        is_possible.then(|| {
+            let (leaving, joining) = (exchanged & state.replicas, exchanged - state.replicas);
+            state.ring_changes += 1;
+            state.replicas = (state.replicas - leaving) | joining;
+            state.unsynced = state.unsynced - leaving;
+            if leaving.is_subset(state.behind) {
+                state.behind = (state.behind - leaving) | joining;
+            }
+        })
+    }
+
+    fn client_actions(&self, state: &State, index: usize, actions: &mut Vec<Action>) {
+        let client = &state.clients[index];
+        let mut add = |step| actions.push(Action::Client(index, step));
+
+        for hidden in (state.up & client.starts.unknown).subsets() {
+            add(Step::Poll { hidden });
+        }
+        if state.up != self.setup.cluster() {
+            add(Step::PollAndConfirm);
+        }
+
+        if client.view.is_some() {
+            add(Step::Write { missed: Nodes::NONE });
+            if self.setup.misses_writes {
+                for node in state.serving().members() {
+                    add(Step::Write { missed: Nodes::only(node) });
+                }
+            }
+            add(Step::RecordStartTimes);
+            add(Step::RecordRing);
+        }
+
+        // Of two clients, the first always follows S42.
+        add(Step::Replace(Release::Current));
+        if index + 1 == usize::from(self.setup.clients) {
+            add(Step::Replace(Release::Legacy));
+        }
+    }
+}
+
+impl Model for RingModel {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        let replicas = Nodes::first(self.setup.replicas);
+        let with_record = |ring| {
+            let mut state = State { up: self.setup.cluster(), replicas, ..State::default() };
+            state.journal.ring = ring;
+            state.synced_journal = self.setup.loses_records.then_some(state.journal);
+            state
+        };
+
+        let unrecorded = self.setup.loses_records.then(|| with_record(None));
+        [with_record(Some(replicas))].into_iter().chain(unrecorded).collect()
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        if state.has_duplicate {
+            return;
+        }
+
+        for node in self.may_crash(state).members() {
+            actions.push(Action::Crash(node, Undone::Nothing));
+            if state.synced_journal.is_some_and(|synced| synced != state.journal) {
+                let losses = [Undone::StartTimes, Undone::Ring, Undone::Both];
+                actions.extend(losses.map(|undone| Action::Crash(node, undone)));
+            }
+        }
+        actions.extend((self.setup.cluster() - state.up).members().map(Action::Start));
+        actions.push(Action::ChangeRing);
+
+        for index in 0..self.setup.clients {
+            self.client_actions(state, index.into(), actions);
+        }
+    }
+
+    fn next_state(&self, before: &State, action: Action) -> Option<State> {
+        let mut state = *before;
+        match action {
+            Action::Crash(node, undone) => self.crash(&mut state, node, undone),
+            Action::Start(node) => self.start(&mut state, node),
+            Action::ChangeRing => self.change_ring(&mut state)?,
+            Action::Client(index, step) => self.step_client(&mut state, index, step)?,
+        }
+        (state != *before).then_some(state)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        property::all(self.setup)
+    }
+}
