@@ -26,7 +26,8 @@ pub(crate) fn is_configured(store: &StoreHandle, name: &SequenceName) -> bool {
 }
 
 /// Fails if `new` would repeat an ID in one of its columns, or if reading one fails. Only warns of
-/// a column that this client has no access to. The catalog's timeout applies to each page.
+/// a column that does not exist, or that this client has no access to. The catalog's timeout applies
+/// to each page.
 #[boxed]
 pub(super) async fn check(catalog: &Catalog, new: &NewSequence) -> Result<(), Error> {
     for (_, column) in catalog.store.id_columns().iter().filter(|(name, _)| *name == new.name) {
@@ -64,7 +65,8 @@ mod cluster {
     use crate::error::{Error, invalid_setting};
     use crate::handle::StoreHandle;
     use crate::store::cql::CqlStore;
-    use crate::store::cql::scan::{Column, Search, find_id};
+    use crate::store::cql::scan::{Column, ScanOptions, Search, find_id};
+    use crate::values::SequenceName;
 
     pub(super) async fn check(
         catalog: &Catalog,
@@ -77,7 +79,17 @@ mod cluster {
         let column: Column = text.parse().map_err(invalid)?;
 
         match find_id(store.session(), &column, definition, value, catalog.timeout).await {
-            Ok(Search::Absent) => Ok(()),
+            Ok(Search::Absent) => {
+                // The search takes a missing table for an empty one. The application may create
+                // it later, but a misspelled name would turn this check off.
+                let options = ScanOptions::default().timeout(catalog.timeout);
+                if let Err(error) = column.check(store.session(), options).await
+                    && !error.is_transient()
+                {
+                    warn_of_unread(name, text, &error.to_string());
+                }
+                Ok(())
+            }
             Ok(Search::Denied) => {
                 warn_of_unread(name, text, "this role lacks the SELECT privilege on it");
                 Ok(())
@@ -88,6 +100,7 @@ mod cluster {
                 id,
                 definition,
                 is_per_key,
+                columns: columns_of(&catalog.store, name),
             }),
             Err(mut error) => {
                 if error.is_transient() {
@@ -111,7 +124,13 @@ mod cluster {
         let columns = if store.downcast::<CqlStore>().is_some() { store.id_columns() } else { &[] };
         columns.iter().map(|(name, column)| ConfiguredName {
             name: name.clone(),
+            columns: columns_of(store, name),
             is_per_key: column.parse::<Column>().is_ok_and(|column| column.has_keys()),
         })
+    }
+
+    fn columns_of(store: &StoreHandle, name: &SequenceName) -> Box<[String]> {
+        let own = store.id_columns().iter().filter(|(sequence, _)| sequence == name);
+        own.map(|(_, column)| column.clone()).collect()
     }
 }

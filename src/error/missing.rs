@@ -3,7 +3,8 @@
 //! Creating a sequence under a misspelled name starts a second series of IDs. A hint therefore
 //! offers `lseq create` only if no similar name is known, and no table is known to store its IDs.
 
-use super::Suggestion::{Create, CreateBeyondRows, CreatePerKey, List};
+use super::Suggestion::{Create, CreatePerKey, List};
+use super::existing_table::ExistingTable;
 use crate::text::is_deceptive;
 use crate::values::{Definition, Key, SequenceName};
 
@@ -23,6 +24,7 @@ pub struct KnownNames {
 #[derive(Clone, Debug)]
 pub(crate) struct ConfiguredName {
     pub(crate) name: SequenceName,
+    pub(crate) columns: Box<[String]>,
     pub(crate) is_per_key: bool,
 }
 
@@ -82,13 +84,14 @@ impl KnownNames {
         let is_meant = |known: &&ConfiguredName| {
             known.name == *missing || (known.is_per_key && known.name == parent)
         };
-        if let Some(ConfiguredName { name, is_per_key }) = self.configured.iter().find(is_meant) {
-            // A recovery derives only the definition of an ordinary sequence from its columns.
-            let definition = is_per_key.then(Definition::default);
+        if let Some(configured) = self.configured.iter().find(is_meant) {
+            let ConfiguredName { ref name, ref columns, is_per_key } = *configured;
+            let definition = Definition::default();
+            let table = ExistingTable { name, columns, definition, is_per_key, id: None };
             return format!(
                 "[columns] names a table for `{name}`; {}. If the table has never had rows, \
                  create the sequence instead",
-                rows_hint(name, definition.as_ref(), *is_per_key)
+                table.hint()
             );
         }
 
@@ -98,20 +101,6 @@ impl KnownNames {
             _ => check(),
         }
     }
-}
-
-/// Returns the hint for a sequence that does not exist, although its table may have rows.
-pub(super) fn rows_hint(
-    name: &SequenceName,
-    definition: Option<&Definition>,
-    is_per_key: bool,
-) -> String {
-    format!(
-        "if the sequence has existed before, this is the wrong store or it has lost data: see \
-         docs/guides/recovery.md. Otherwise stop whatever assigns the table's IDs now, and run {} \
-         to continue beyond its rows",
-        CreateBeyondRows { name: name.as_str(), definition, is_per_key }
-    )
 }
 
 fn check() -> String {

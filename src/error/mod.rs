@@ -1,6 +1,7 @@
 //! Error types, and hints on how to recover from them.
 
 pub(crate) mod exhausted;
+mod existing_table;
 mod lease;
 pub(crate) mod missing;
 mod stop;
@@ -10,6 +11,7 @@ mod suggestion;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::existing_table::ExistingTable;
 pub use self::lease::LeaseLoss;
 use self::stop::full_repair_hint;
 pub use self::stop::{Stop, StopCause};
@@ -305,6 +307,9 @@ pub enum Error {
         definition: Definition,
         /// Whether a per-key sequence was requested.
         is_per_key: bool,
+        /// All the columns that the configuration lists for the sequence.
+        #[doc(hidden)]
+        columns: Box<[String]>,
     },
 }
 
@@ -427,8 +432,9 @@ impl Error {
                 "{} shows its definition; use `create_if_missing` to accept an identical sequence",
                 Suggestion::Status(sequence.as_str())
             ),
-            Self::IdInUse { sequence, definition, is_per_key, .. } => {
-                missing::rows_hint(sequence, Some(definition), *is_per_key)
+            &Self::IdInUse { ref sequence, ref columns, definition, is_per_key, id, .. } => {
+                let id = Some(id);
+                ExistingTable { name: sequence, columns, definition, is_per_key, id }.hint()
             }
             Self::DefinitionMismatch { sequence, found, .. } => format!(
                 "a definition is immutable, but {} widens its bounds, provided no other system \

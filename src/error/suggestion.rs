@@ -27,16 +27,37 @@ pub enum Suggestion<'a> {
 
     Create(&'a str),
     CreatePerKey(&'a str),
-    CreateBeyondRows { name: &'a str, definition: Option<&'a Definition>, is_per_key: bool },
+    ContinueTable {
+        name: &'a str,
+        columns: &'a [String],
+        definition: Option<&'a Definition>,
+        is_per_key: bool,
+        has_gap: bool,
+    },
     CreateWithStart,
     CreateWithBounds,
     Alloc(&'a str),
     RecordHistory,
     Advance(&'a str),
-    AdvanceAbove { name: &'a str, above: i64, is_large: bool },
-    AdvanceKey { name: &'a str, key: &'a str, above: i64, is_large: bool },
-    Recreate { name: &'a str, definition: &'a Definition },
-    Widen { name: &'a str, is_ascending: bool },
+    AdvanceAbove {
+        name: &'a str,
+        above: i64,
+        is_large: bool,
+    },
+    AdvanceKey {
+        name: &'a str,
+        key: &'a str,
+        above: i64,
+        is_large: bool,
+    },
+    Recreate {
+        name: &'a str,
+        definition: &'a Definition,
+    },
+    Widen {
+        name: &'a str,
+        is_ascending: bool,
+    },
     Drop(&'a str),
 
     List,
@@ -50,10 +71,16 @@ pub enum Suggestion<'a> {
 
     // These are dry runs. `Recover` has no name, because a rollback affects other sequences too.
     Recover,
-    RecoverAbove { name: &'a str, above: Option<i64> },
+    RecoverAbove {
+        name: &'a str,
+        above: Option<i64>,
+    },
     RecoverMigration(&'a Path),
     RecoverKeys(&'a str),
-    RecoverColumn { name: &'a str, column: &'a str },
+    RecoverColumn {
+        name: &'a str,
+        column: &'a str,
+    },
     Revive(&'a str),
 
     // Not a dry run, whose exit code 0 could be taken for a finished recovery.
@@ -61,7 +88,11 @@ pub enum Suggestion<'a> {
 
     Discover,
     WritePlan,
-    AddToPlan { plan: &'a Path, has_table_fence: bool, headroom: Option<u64> },
+    AddToPlan {
+        plan: &'a Path,
+        has_table_fence: bool,
+        headroom: Option<u64>,
+    },
     Seed(&'a Path),
     SeedAdopting(&'a Path),
     Fence(&'a Path),
@@ -91,10 +122,11 @@ impl Suggestion<'_> {
 
             Self::Create(name) => on("create", name),
             Self::CreatePerKey(name) => on("create --per-key", name),
-            Self::CreateBeyondRows { name, definition, is_per_key } => {
+            Self::ContinueTable { name, columns, definition, is_per_key, has_gap } => {
                 let kind = if is_per_key { " --per-key" } else { "" };
-                let flags = definition.map(explicit_flags).unwrap_or_default();
-                on(&format!("recover --execute{kind}{flags}"), name)
+                let flags = definition.map(flags).unwrap_or_default();
+                let gap = if has_gap { "" } else { " --complete" };
+                recover_from(name, columns, &format!("{kind}{flags}{gap} --execute"))
             }
             Self::CreateWithStart => "create --start N NEW".to_owned(),
             Self::CreateWithBounds => "create --min MIN --max MAX NEW".to_owned(),
@@ -200,12 +232,20 @@ fn flags(definition: &Definition) -> String {
     flags.concat()
 }
 
-/// Like [`flags`], but never empty, because `lseq recover` would then choose its own bounds.
-fn explicit_flags(definition: &Definition) -> String {
-    if *definition == Definition::default() {
-        " --increment 1".to_owned()
+/// Returns the arguments that recover `name` from its `columns`. Each of `options` follows a space.
+fn recover_from(name: &str, columns: &[String], options: &str) -> String {
+    // A name that looks like an option must be joined to `--column`, and come last.
+    let is_like_option = name.starts_with('-');
+    let separator = if is_like_option { '=' } else { ' ' };
+    let option =
+        |column| format!(" --column{separator}{}", shell_word(&format!("{name}={column}")));
+    let columns = columns.iter().map(option).collect::<Vec<_>>().concat();
+
+    let name = shell_argument(name);
+    if is_like_option {
+        format!("recover{columns}{options} {name}")
     } else {
-        flags(definition)
+        format!("recover {name}{columns}{options}")
     }
 }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::path::Path;
 
-use lamport_seq::__private::boxed;
 use lamport_seq::__private::sql::{self, InvalidUrl, ServerUrl};
 use lamport_seq::__private::text::{self, SqlUrl};
+use lamport_seq::__private::{Suggestion, boxed};
 
 use super::connection::WRONG_PASSWORD;
 use super::csv::Csv;
@@ -83,6 +83,7 @@ impl Database {
             #[cfg(not(feature = "sqlite"))]
             "sqlite" => return Err(invalid("this build lacks the feature `sqlite`")),
             "csv" => Driver::Csv(Csv::open(rest, timeout)?),
+            "cassandra" | "scylla" => return Err(needs_no_migration()),
             _ => return Err(invalid("unsupported source URL scheme")),
         };
 
@@ -130,6 +131,21 @@ async fn mysql(url: &str, options: &SourceOptions) -> Result<MySql, Error> {
 fn parse(input: &str) -> Result<ServerUrl, Error> {
     let url = ServerUrl::parse(trim(input)?).map_err(invalid_url)?;
     if url.has_database() { Ok(url) } else { Err(invalid("the source URL has no database name")) }
+}
+
+fn needs_no_migration() -> Error {
+    let command = Suggestion::ContinueTable {
+        name: "NAME",
+        columns: &["KEYSPACE.TABLE.COLUMN".to_owned()],
+        definition: None,
+        is_per_key: false,
+        has_gap: true,
+    };
+    Error::invalid("a table in Cassandra or ScyllaDB needs no migration").with_hint(format!(
+        "with the store in the same cluster, stop whatever assigns the table's IDs now, and run \
+         {command}. That leaves a gap of a million IDs after the table's last one, unless you add \
+         --complete"
+    ))
 }
 
 fn invalid_url(why: InvalidUrl) -> Error {

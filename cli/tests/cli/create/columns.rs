@@ -32,6 +32,11 @@ impl Shop {
         Self { env, table, _live: live }
     }
 
+    /// Returns the qualified names of these columns of the table.
+    pub(crate) fn columns(&self, names: &[&str]) -> Vec<String> {
+        names.iter().map(|name| format!("{}.{name}", self.table)).collect()
+    }
+
     pub(crate) fn insert(&self, id: i64, n: i32) {
         let table = &self.table;
         plain(&[format!("INSERT INTO {table} (id, n, tenant) VALUES ({id}, {n}, 'acme')")])
@@ -75,13 +80,14 @@ fn live_only_a_sequence_that_would_repeat_an_id_is_refused() {
         "create odd --increment=2",
         "create small --max=499",
         "create down --increment=-1 --start=-8",
-        "create future",
     ] {
-        env.ok(&words(command));
+        assert!(!env.run(&words(command)).contains("was not read"), "{command}");
     }
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 4);
+    assert_contains!(env.run(&words("create future")), "exit 0", "data_new.id does not exist");
     assert_eq!(env.ok(&words("alloc orders --create")), "501\n");
     let server = Served::start(env, &[]);
-    assert_contains!(server.client().request("INCR tickets:acme"), "recover --execute --per-key");
+    assert_contains!(server.client().request("INCR tickets:acme"), "--per-key --strict --complete");
 }
 
 #[test]

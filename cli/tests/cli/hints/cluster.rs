@@ -164,7 +164,9 @@ pub(super) fn stock_unprotected_cluster(case: &Case) {
     let report = fail(env, "lseq doctor");
     assert_contains!(report, danger);
     case.command(&succeed(env, "lseq init"), Suggestion::Protect, &[]);
+    case.command(&succeed(env, "lseq create orders"), Suggestion::Protect, &[]);
     case.follow(env, &report, Suggestion::Protect, &[]);
+    assert!(!succeed(env, "lseq create users").contains("no protection"));
     assert!(!succeed(env, "lseq init").contains("choose a protection"));
     let (_, report) = shell(env, "lseq doctor");
     assert!(!report.contains(danger), "{report}");

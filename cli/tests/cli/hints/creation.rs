@@ -2,8 +2,9 @@
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::Definition;
+use test_support::assert_contains;
 
-use super::{Case, NAME, fail, next, succeed, used};
+use super::{Case, NAME, fail, next, used};
 use crate::create::columns::Shop;
 
 pub(super) fn later_start(case: &Case) {
@@ -21,35 +22,60 @@ pub(super) fn later_start(case: &Case) {
     }
 }
 
+/// The tests run no server, so a recovery need not wait for one.
+const NO_WAIT: (&str, &str) = ("--execute", "--execute --wait=0s");
+
 pub(super) fn live_full_table(case: &Case) {
-    let shop = Shop::new("up = '$.n'\ndown = '$.id'\nkeyed = '$.n:tenant'\nmissing = '$.n'");
+    let shop = Shop::new(&format!(
+        "up = ['$.n', '$.id']\ndown = '$.id'\nkeyed = '$.n:tenant'\nmissing = '$.n'\n\
+         small = '$.n'\n\"{NAME}\" = '$.n'"
+    ));
     let env = &shop.env;
-    let without_servers = [("--execute", "--execute --wait=0s")];
     shop.insert(-7, 500);
+    shop.insert(3, 1);
 
     let new = Definition::builder;
-    for (name, flags, definition) in [
-        ("up", "", new()),
-        ("down", "--increment -2 --type int", new().increment_by(-2).int()),
-        ("keyed", "--per-key", new().strict(true)),
+    let descending = new().increment_by(-2).int();
+    for (name, flags, columns, definition, first) in [
+        ("up", "", &["n", "id"][..], None, 1_000_501),
+        ("down", "--increment -2 --type int", &["id"], Some(descending), -2_000_009),
+        ("keyed", "--per-key", &["n:tenant"], Some(new().strict(true)), 501),
+        ("small", "--max 999999", &["n"], Some(new().max_value(999_999)), 501),
+        (NAME, "--strict", &["n"], Some(new().strict(true)), 501),
     ] {
-        let create = format!("lseq create {name} --if-not-exists {flags}");
-        let definition = definition.build().unwrap();
+        let message = fail(env, &format!(r#"lseq create {flags} -- "{name}""#));
+        let has_gap = first != 501;
+        assert_contains!(message, if has_gap { "a gap of a million" } else { "must have stopped" });
+
         let is_per_key = name == "keyed";
-        let recover =
-            Suggestion::CreateBeyondRows { name, definition: Some(&definition), is_per_key };
-        case.follow(env, &fail(env, &create), recover, &without_servers);
-        succeed(env, &create);
+        let definition = definition.map(|builder| builder.build().unwrap());
+        let (columns, definition) = (&shop.columns(columns), definition.as_ref());
+        let recover = Suggestion::ContinueTable { name, columns, definition, is_per_key, has_gap };
+        let output = message.clone() + &case.follow(env, &message, recover, &[NO_WAIT]);
+        assert!(output.split_whitespace().count() < 200, "{output}");
+        assert_eq!(next(env, if is_per_key { "keyed:acme" } else { name }), first, "{name}");
     }
+    assert_eq!(env.json(&["status", "up"])["max_value"], i32::MAX);
 
     let message = fail(env, "lseq alloc missing");
     assert!(!message.contains("lseq create"), "{message}");
-    let recover =
-        Suggestion::CreateBeyondRows { name: "missing", definition: None, is_per_key: false };
-    case.follow(env, &message, recover, &without_servers);
+    case.follow(env, &message, with_gap("missing", &shop.columns(&["n"])), &[NO_WAIT]);
+    assert_eq!(next(env, "missing"), 1_000_501);
+}
 
-    assert!(next(env, "down") < -7);
-    for name in ["up", "keyed:acme", "missing"] {
-        assert!((501..2_000_000).contains(&next(env, name)), "{name}");
-    }
+pub(super) fn live_table_as_migration_source(case: &Case) {
+    let shop = Shop::new("");
+    let env = &shop.env;
+    shop.insert(500, 0);
+
+    let message = fail(env, r#"lseq migrate discover --source "$LSEQ_STORE""#);
+    let placeholder = ["KEYSPACE.TABLE.COLUMN".to_owned()];
+    let column = format!("'orders={}'", shop.columns(&["id"])[0]);
+    let values = [NO_WAIT, ("NAME", "orders"), ("NAME=KEYSPACE.TABLE.COLUMN", &column)];
+    case.follow(env, &message, with_gap("NAME", &placeholder), &values);
+    assert_eq!(next(env, "orders"), 1_000_501);
+}
+
+fn with_gap<'a>(name: &'a str, columns: &'a [String]) -> Suggestion<'a> {
+    Suggestion::ContinueTable { name, columns, definition: None, is_per_key: false, has_gap: true }
 }

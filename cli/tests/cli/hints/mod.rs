@@ -51,7 +51,8 @@ cases! {
 
     Create => sequences::missing_sequence;
     CreatePerKey => sequences::missing_per_key_sequence;
-    CreateBeyondRows => #[ignore = "live: needs a Cassandra cluster"] creation::live_full_table;
+    ContinueTable => #[ignore = "live: needs a Cassandra cluster"] creation::live_full_table,
+        #[ignore = "live: needs a Cassandra cluster"] creation::live_table_as_migration_source;
     CreateWithStart => #[ignore = "live: needs a Cassandra cluster"] cluster::live_future_write;
     CreateWithBounds => sequences::bigint_limit;
     Alloc => sequences::nextval_subcommand;
