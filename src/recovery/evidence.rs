@@ -40,6 +40,9 @@ pub struct Evidence {
     pub watermarks: WatermarkReport,
     /// The furthest record of a confirmed write.
     pub record: Option<Record>,
+    /// Whether the records were not searched, because the sequence is dropped.
+    #[doc(hidden)]
+    pub omits_records: bool,
     /// The IDs from applicable watermarks, from the records and from the caller.
     pub observations: Vec<Observation>,
     /// The sources that could not be read.
@@ -205,6 +208,17 @@ impl Evidence {
             && self.contradictions().next().is_none()
     }
 
+    /// Returns whether the sequence is dropped, and every source that was read agrees with its row.
+    #[doc(hidden)]
+    pub fn is_intact_drop(&self) -> bool {
+        self.verdict() == Verdict::Dropped(None)
+            && self.row.is_some_and(|row| row.matches_creation(self.creation))
+            && self.contradictions().next().is_none()
+            && self.repair().revived().is_none()
+            && self.unreadable.is_empty()
+            && !self.is_moving
+    }
+
     /// Returns whether the row exists, and the sequence is dropped.
     pub(super) fn is_dropped(&self) -> bool {
         self.effective_row().is_some_and(|row| row.retired)
@@ -235,6 +249,33 @@ pub(super) async fn gather(
     name: SequenceName,
     options: &RecoveryOptions,
 ) -> Result<Evidence, Error> {
+    // A search takes a request for each day, and dropped sequences accumulate. They issue no IDs,
+    // so their records matter only for a revival, or once there is a sign of lost writes.
+    let needs_records =
+        options.revive || options.is_named || options.is_in_doubt || options.searches_dropped;
+    if !needs_records {
+        let evidence = read(catalog, name.clone(), options, Search::UnlessDropped).await?;
+        if !evidence.omits_records || evidence.is_intact_drop() {
+            return Ok(evidence);
+        }
+    }
+    read(catalog, name, options, Search::Always).await
+}
+
+/// When to search the reservation records of a sequence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Search {
+    Always,
+    UnlessDropped,
+}
+
+#[boxed]
+async fn read(
+    catalog: &Catalog,
+    name: SequenceName,
+    options: &RecoveryOptions,
+    search: Search,
+) -> Result<Evidence, Error> {
     let mut watermarks = catalog.store.read_watermarks(&name, catalog.timeout).await?;
     let mut unreadable = options.unreadable.clone();
     unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
@@ -244,7 +285,9 @@ pub(super) async fn gather(
     let (row, creation) = catalog.read_row(&name).await?;
     let definition = find_definition(row, &watermarks, options, Layout::Ordinary);
     let mut record = None;
-    if let (Some(records), Some(definition)) = (catalog.store.store().records(), definition) {
+    let omits_records = search == Search::UnlessDropped && row.is_some_and(|row| row.retired);
+    let records = catalog.store.store().records().filter(|_| !omits_records);
+    if let (Some(records), Some(definition)) = (records, definition) {
         let deadline = deadline(catalog.timeout)?;
         let search =
             RecordSearch { records, name: &name, definition, has_row: row.is_some(), deadline };
@@ -291,6 +334,7 @@ pub(super) async fn gather(
         is_per_key: false,
         watermarks,
         record,
+        omits_records,
         observations,
         unreadable,
         creation,

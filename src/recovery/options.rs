@@ -86,6 +86,10 @@ pub struct RecoveryOptions {
     pub(super) is_in_doubt: bool,
     /// Whether the operator has selected the sequence by its name.
     pub(super) is_named: bool,
+    /// Whether to leave the sequence's tables unread, unless it is in doubt.
+    pub(super) omits_data: bool,
+    /// Whether to search the records of a dropped sequence even if nothing suggests a loss.
+    pub(super) searches_dropped: bool,
 }
 
 impl RecoveryOptions {
