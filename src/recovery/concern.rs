@@ -65,7 +65,7 @@ pub enum Concern {
     )]
     DroppedInList,
     /// The row is missing, so a drop may have been lost with it.
-    #[error("no source shows a drop, so the sequence returns to service")]
+    #[error("no source shows a drop; if the sequence has existed and was dropped, drop it again")]
     MayBeDropped,
     /// A watermark with this value belongs to another store instance.
     #[error(
@@ -140,7 +140,7 @@ pub enum Concern {
     MarginPastInt,
     /// A scanned column cannot hold all the IDs that remain after the recovery.
     #[doc(hidden)]
-    #[error("{0}; {remedy}", remedy = NarrowColumn::REMEDY)]
+    #[error("{}", .0.advice())]
     NarrowColumn(NarrowColumn),
     /// The sequence is created from the application's data, with an assumed definition.
     #[doc(hidden)]

@@ -92,6 +92,19 @@ impl NarrowColumn {
     pub fn is_full(&self) -> bool {
         self.room == 0
     }
+
+    /// Describes the column, and adds the remedy once half of the type's IDs are used.
+    pub(crate) fn advice(&self) -> String {
+        let Self { column, column_type, room, .. } = self;
+        if *room < column_type.ids().end().unsigned_abs() / 2 {
+            return format!("{self}; {}", Self::REMEDY);
+        }
+        format!(
+            "column {column} has type {}, so its limit comes before the end of the sequence; \
+             {room} more IDs fit",
+            column_type.name()
+        )
+    }
 }
 
 impl fmt::Display for NarrowColumn {
@@ -127,6 +140,14 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn only_a_column_that_is_filling_up_needs_a_copy() {
+        let advice =
+            |value| ColumnType::Int.compare("id", Definition::default(), value).unwrap().advice();
+        assert!(!advice(21_317).contains(NarrowColumn::REMEDY));
+        assert!(advice(2_000_000_000).contains(NarrowColumn::REMEDY));
     }
 
     #[test]

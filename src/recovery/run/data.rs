@@ -53,6 +53,9 @@ fn is_needed(catalog: &Catalog, plan: &Plan, options: &RecoveryOptions) -> bool 
     if plan.stays_dropped || plan.action == Action::Skip {
         return false;
     }
+    if options.omits_data && !options.is_in_doubt {
+        return false;
+    }
     if options.is_in_doubt || plan.evidence.has_no_history() {
         return true;
     }

@@ -12,6 +12,26 @@ use crate::recovery::Plan;
 use crate::recovery::options::Completeness::Unstated;
 
 impl<I: Input> Recovery<I> {
+    /// Returns whether the run has found no loss, and each of its sequences continues a table.
+    #[doc(hidden)]
+    pub fn only_continues_tables(&self) -> bool {
+        let mut included = self.candidates.iter().filter(|other| other.is_included()).peekable();
+        included.peek().is_some()
+            && included.all(Candidate::continues_table)
+            && !self.has_loss()
+            && self.omitted().next().is_none()
+    }
+
+    /// Returns whether each candidate is a new sequence for a column that the operator has named.
+    pub(super) fn only_starts_sequences(&self) -> bool {
+        let is_started = |candidate: &Candidate| {
+            candidate.continues_table()
+                && candidate.plan().is_ok_and(|plan| plan.evidence.has_no_history())
+                && self.input.is_data_requested(&candidate.name)
+        };
+        !self.has_new_loss && self.candidates.iter().all(is_started)
+    }
+
     /// Fails if the only sign of a restore is that further unused sequences are behind their tables.
     ///
     /// Neither guess is harmless: moving every sequence cannot be undone, and moving only the named

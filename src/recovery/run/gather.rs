@@ -28,6 +28,13 @@ pub(in crate::recovery) enum Servers {
     Ignore,
 }
 
+/// Whether to scan the tables of a sequence that is not in doubt.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tables {
+    ScanIfNeeded,
+    Omit,
+}
+
 /// The result of asking running servers for their evidence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Asked {
@@ -64,7 +71,7 @@ impl<I: Input> Recovery<I> {
 
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
-        self.examine(&first, &selected, &inventory).await?;
+        self.examine(&first, &selected, &inventory, Tables::ScanIfNeeded).await?;
         self.check_new_sequences(&inventory).await?;
 
         let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
@@ -75,10 +82,29 @@ impl<I: Input> Recovery<I> {
             if servers == Servers::Ask {
                 self.ask_servers(&others).await?;
             }
-            self.examine(&others, &selected, &inventory).await?;
+            self.examine_others(&others, &selected, &inventory).await?;
             self.candidates.sort_by(|a, b| a.name.cmp(&b.name));
         }
         self.check_other_tables()
+    }
+
+    /// Examines the sequences that were not selected. If the operator only starts new sequences
+    /// from their columns, the tables of the others are scanned only once one of them shows a loss.
+    async fn examine_others(
+        &mut self,
+        others: &BTreeSet<SequenceName>,
+        selected: &BTreeSet<SequenceName>,
+        inventory: &Inventory,
+    ) -> Result<(), Error> {
+        if self.only_starts_sequences() {
+            let examined = self.candidates.len();
+            self.examine(others, selected, inventory, Tables::Omit).await?;
+            if !self.has_new_loss {
+                return Ok(());
+            }
+            self.candidates.truncate(examined);
+        }
+        self.examine(others, selected, inventory, Tables::ScanIfNeeded).await
     }
 
     /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know
@@ -115,6 +141,7 @@ impl<I: Input> Recovery<I> {
         names: &BTreeSet<SequenceName>,
         selected: &BTreeSet<SequenceName>,
         inventory: &Inventory,
+        tables: Tables,
     ) -> Result<(), Error> {
         let mut timeouts = Timeouts::default();
         for name in names {
@@ -123,6 +150,7 @@ impl<I: Input> Recovery<I> {
             let mut options =
                 self.input.saved(name, options.instances(inventory.instances.clone()));
             options.is_named = self.names.contains(name);
+            options.omits_data = tables == Tables::Omit;
             // `decide` settles later whether the sequence needs the margin. Starting with the
             // likely answer saves checking its keys twice.
             options.is_in_doubt = self.is_declared_in_doubt(name);

@@ -26,6 +26,11 @@ pub trait Input {
     /// has requested.
     fn request_data(&mut self, name: &SequenceName) {}
 
+    /// Returns whether the operator has requested the scan of a column of this sequence.
+    fn is_data_requested(&self, name: &SequenceName) -> bool {
+        false
+    }
+
     /// Scans the columns of an ordinary sequence that no earlier call has scanned.
     fn data(&mut self, name: &SequenceName, definition: Option<Definition>) -> Vec<Found> {
         Vec::new()

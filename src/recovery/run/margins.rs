@@ -49,6 +49,12 @@ impl Margins {
         (latest.age() < REPETITION).then_some(latest.tag)
     }
 
+    /// Returns the age of the latest entry, if all of them are closed.
+    pub(super) fn time_since_finished(&self) -> Option<Duration> {
+        let is_finished = self.0.values().all(|entry| !entry.is_open);
+        self.0.values().map(|entry| entry.age()).min().filter(|_| is_finished)
+    }
+
     pub(super) fn has_recent_entry(&self) -> bool {
         self.0.values().any(|entry| entry.age() < REPETITION)
     }

@@ -17,6 +17,7 @@ mod undo;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use self::candidate::Candidate;
 pub(super) use self::candidate::Proposal;
@@ -197,6 +198,13 @@ impl<I: Input> Recovery<I> {
     #[doc(hidden)]
     pub fn has_loss(&self) -> bool {
         self.has_new_loss || self.is_unanswered || self.is_in_doubt()
+    }
+
+    /// Returns the time since the last recovery that the store records, unless one is unfinished or
+    /// the store has lost writes since. A recovery without a margin may leave no record.
+    #[doc(hidden)]
+    pub fn time_since_last(&self) -> Option<Duration> {
+        self.margins.time_since_finished().filter(|_| !self.has_new_loss)
     }
 
     /// Returns the caller's input.

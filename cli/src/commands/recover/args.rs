@@ -27,9 +27,13 @@ use crate::scan::ScanArgs;
 ///
 /// A restore can erase all evidence of itself, so pass --incomplete after one.
 ///
+/// With a new name and --column, it creates a sequence that continues an existing table, a million
+/// IDs after the largest one. Stop the table's old writers first. --complete avoids the gap.
+///
 /// Without --execute or --publish, this is a dry run. --publish writes to the store, and stops the
-/// sequences that have lost writes. The command is safe to repeat or interrupt. See
-/// docs/guides/recovery.md for the procedure.
+/// sequences that have lost writes. If the command is interrupted, run it again. Once it has
+/// finished, repeating it with --incomplete adds the margin again. See docs/guides/recovery.md for
+/// the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq recover               Review the evidence and the proposed changes
@@ -117,9 +121,9 @@ pub(crate) struct Args {
     #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
     /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those
-    /// remaining, or all that fit the sequence or a scanned column
+    /// remaining, or all that fit the sequence, a scanned column or 32 bits
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
     /// Time for running servers to publish their evidence, and afterward to discard their buffers
     /// [default: 5s on a cluster without --watermark-store, otherwise 0s]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
@@ -151,6 +155,11 @@ fn allow_without_scan(option: clap::Arg) -> clap::Arg {
 }
 
 impl Args {
+    /// Returns whether the operator has chosen a margin.
+    pub(super) fn has_margin(&self) -> bool {
+        self.margin.or(self.key_margin).is_some()
+    }
+
     /// Returns the options that apply to every selected sequence.
     pub(super) fn options(&self) -> anyhow::Result<RecoveryOptions> {
         let is_specific = self.above.is_some()

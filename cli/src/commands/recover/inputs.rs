@@ -124,6 +124,10 @@ impl Input for Inputs<'_> {
         self.columns.request(name);
     }
 
+    fn is_data_requested(&self, name: &SequenceName) -> bool {
+        self.files.columns.iter().any(|(owner, _)| owner == name)
+    }
+
     fn data(&mut self, name: &SequenceName, definition: Option<Definition>) -> Vec<Found> {
         self.columns.scan(name, definition)
     }

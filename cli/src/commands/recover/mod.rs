@@ -6,6 +6,7 @@
 
 mod args;
 mod columns;
+mod existing_table;
 mod inputs;
 mod output;
 mod scope;
@@ -25,8 +26,12 @@ use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::key_report::counted;
 use crate::printer::OutputError;
 use crate::{lost_writes, report};
+
+/// The number of intact dropped sequences whose plans the text shows.
+const LISTED_DROPS: usize = 3;
 
 impl Args {
     /// Gathers the evidence, and plans a recovery from it. `--execute` also applies the plan,
@@ -72,11 +77,14 @@ impl Args {
             None => {}
         }
 
-        let mut run = Run { args: &self, context, connection, names, recovery };
+        let continues_tables = !self.publish && recovery.only_continues_tables();
+        let mut run = Run { args: &self, context, connection, names, recovery, continues_tables };
         if !self.publish {
             run.warn_of_unseen_restore();
+            run.warn_of_repetition();
             run.recovery.input().columns.report_scans();
             run.confirm_unnamed()?;
+            run.confirm_past_int()?;
         }
         if self.execute && result.is_ok() {
             result = connection.wait(run.recovery.apply());
@@ -92,6 +100,8 @@ struct Run<'a> {
     connection: &'a Connection,
     names: BTreeSet<SequenceName>,
     recovery: Recovery<Inputs<'a>>,
+    /// Whether the run only continues the IDs of existing tables, and has found no lost writes.
+    continues_tables: bool,
 }
 
 impl Run<'_> {
@@ -102,13 +112,18 @@ impl Run<'_> {
         // This code is used only if a sequence has failed. An outage replaces it with its own.
         let mut exit = Exit::Refused;
         let mut printed = Ok(());
+        let mut drops = 0;
         for (name, plan) in self.recovery.plans() {
             match plan {
                 Ok(plan) => {
                     if self.has_failed(name, plan) {
                         failures += 1;
                     }
-                    printed = printed.and(self.print(plan));
+                    let is_routine = self.is_routine_drop(plan);
+                    drops += usize::from(is_routine);
+                    if !is_routine || drops <= LISTED_DROPS {
+                        printed = printed.and(self.print(plan));
+                    }
                 }
                 Err(error) => {
                     failures += 1;
@@ -117,6 +132,11 @@ impl Run<'_> {
                     report::report(&error, self.context, |_| exit);
                 }
             }
+        }
+
+        if drops > LISTED_DROPS {
+            let count = counted((drops - LISTED_DROPS) as u64, "more dropped sequence");
+            self.note(&format!("not shown: {count} without lost writes; --json lists them all"));
         }
 
         if let Err(error) = result {
@@ -134,6 +154,16 @@ impl Run<'_> {
 
         self.finish(failures, exit)?;
         super::check_output(printed, self.args.execute)
+    }
+
+    /// Returns whether the text may leave out a plan, because its sequence is intact and stays
+    /// dropped.
+    fn is_routine_drop(&self, plan: &Plan) -> bool {
+        !self.context.printer.is_json()
+            && !self.names.contains(&plan.evidence.name)
+            && plan.evidence.is_intact_drop()
+            && plan.blockers.is_empty()
+            && !plan.shows_lost_writes()
     }
 
     /// Returns whether a sequence is blocked, or was skipped although the operator has named it.
@@ -175,10 +205,11 @@ impl Run<'_> {
             }
             output::published(plan, &sources, self.context)
         } else {
-            (
-                output::text(plan, &sources, execute),
-                output::object(plan, &sources, execute, self.context),
-            )
+            let text = match plan.target.filter(|_| self.continues_tables) {
+                Some(target) => existing_table::text(plan, target, self.args),
+                None => output::text(plan, &sources, execute),
+            };
+            (text, output::object(plan, &sources, execute, self.context))
         };
         self.context.printer.answer(report::on_the_same_store(&text, self.context), &object)
     }
@@ -189,7 +220,7 @@ impl Run<'_> {
         let origins = self.connection.store.watermark_origins();
 
         let mut sources: Vec<_> = origins.into_iter().map(Source::Watermark).collect();
-        if !is_per_key && plan.evidence.definition.is_some() {
+        if !is_per_key && plan.evidence.definition.is_some() && !plan.evidence.omits_records {
             sources.push(Source::Records);
         }
         sources.extend(self.recovery.input().sources(name));

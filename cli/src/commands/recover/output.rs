@@ -27,26 +27,33 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
         describe_row(plan, sources, &mut add);
     }
 
+    // Whether the evidence is complete concerns all sequences, so the summary asks that once.
+    describe_concerns(plan, |warning| !matches!(warning, Concern::Unanswered), &mut add);
+    lines.join("\n")
+}
+
+/// Describes the warnings that are shown, and all blockers. `add` receives the label and the text
+/// of each line.
+pub(super) fn describe_concerns(
+    plan: &Plan,
+    is_shown: impl Fn(&Concern) -> bool,
+    add: &mut impl FnMut(&str, String),
+) {
     let mut add_concern = |label: &str, concern: &Concern| {
         add(label, concern.to_string());
         if let Some(remedy) = remedy(plan, concern) {
             add("hint", remedy);
         }
     };
-    for warning in &plan.warnings {
-        // Whether the evidence is complete concerns all sequences, so the summary asks that once.
-        if !matches!(warning, Concern::Unanswered) {
-            add_concern("note", warning);
-        }
+    for warning in plan.warnings.iter().filter(|warning| is_shown(warning)) {
+        add_concern("note", warning);
     }
     for blocker in &plan.blockers {
         add_concern("blocker", blocker);
     }
-
-    lines.join("\n")
 }
 
-fn verdict(plan: &Plan, is_executed: bool) -> &'static str {
+pub(super) fn verdict(plan: &Plan, is_executed: bool) -> &'static str {
     let Plan { evidence, action, warnings, .. } = plan;
     let has_unchecked_keys =
         warnings.iter().any(|warning| matches!(warning, Concern::KeysNotChecked));
@@ -76,8 +83,18 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     // recovery.
     let can_be_altered = plan.evidence.row.is_some_and(|row| !row.retired)
         || matches!(plan.action, Action::Restore | Action::Revive);
+    let may_be_new = plan.evidence.row.is_none() && plan.evidence.creation.is_none();
 
     match concern {
+        Concern::NoEvidence if may_be_new => Some(
+            "if the sequence is new and its table has never had rows, use `lseq create` instead"
+                .to_owned(),
+        ),
+        Concern::SmallMargin(_) if may_be_new && !plan.shows_lost_writes() => Some(
+            "if the sequence is new and the table's old writers have stopped, pass --complete to \
+             continue without a gap"
+                .to_owned(),
+        ),
         Concern::OutOfBounds(_)
         | Concern::Exhausted
         | Concern::MarginPastEnd
@@ -255,7 +272,7 @@ pub(super) fn published(plan: &Plan, sources: &[Source], context: &Context) -> (
     (lines.join("\n"), object)
 }
 
-fn line(label: &str, text: &str) -> String {
+pub(super) fn line(label: &str, text: &str) -> String {
     format!("  {label:<12}{}", one_line(text))
 }
 

@@ -1,10 +1,10 @@
-//! What `lseq recover` says before it changes anything: which losses it could not look for, and
-//! which sequences it moves although they were not named.
+//! What `lseq recover` says before it changes anything: which losses it could not look for, when
+//! the last recovery was, and which changes the operator may not expect.
 
 use std::io::{self, IsTerminal};
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::{Action, Plan, Source};
+use lamport_seq::recovery::{Action, Concern, Plan, Source};
 
 use super::Run;
 use super::summary::may_lack_evidence;
@@ -15,8 +15,14 @@ use crate::status_line;
 impl Run<'_> {
     /// Says so if the run has found no lost writes, but its evidence would not show every restore.
     pub(super) fn warn_of_unseen_restore(&self) {
-        if self.args.complete || self.recovery.has_loss() || !self.any(may_lack_evidence) {
+        let is_settled = self.args.complete || self.continues_tables || self.recovery.has_loss();
+        if is_settled || !self.any(may_lack_evidence) {
             return;
+        }
+        if let Some(last) = self.last_recovery() {
+            self.context.printer.important_note(&format!(
+                "{last}; another is needed only if the store has lost writes since then"
+            ));
         }
 
         let message = |reason: &str| {
@@ -48,6 +54,42 @@ impl Run<'_> {
         self.context.printer.important_warning(&message(&reason));
     }
 
+    /// Says so if the run moves the sequences again, although they show no loss since the last one.
+    pub(super) fn warn_of_repetition(&self) {
+        if let Some(last) = self.last_recovery().filter(|_| self.recovery.is_in_doubt()) {
+            self.context.printer.warning(&format!("{last}; this one adds the margin again"));
+        }
+    }
+
+    fn last_recovery(&self) -> Option<String> {
+        let age = humantime::format_duration(self.recovery.time_since_last()?);
+        Some(format!("the last recovery that the store records finished {age} ago"))
+    }
+
+    /// At a terminal, fails unless the operator agrees to a default margin that takes a sequence
+    /// beyond 32 bits. A script continues, as the sequence would otherwise stay unrecovered.
+    pub(super) fn confirm_past_int(&self) -> Result<(), Failure> {
+        if !self.args.execute || self.args.yes || self.recovery.is_unanswered() {
+            return Ok(());
+        }
+        let passes_int = |plan: &&Plan| {
+            plan.action.is_change()
+                && plan.warnings.iter().any(|warning| matches!(warning, Concern::MarginPastInt))
+        };
+        let passing = self.plans().filter(passes_int);
+        let names: Vec<_> = passing.map(|plan| format!("`{}`", plan.evidence.name)).collect();
+        if names.is_empty() || !is_interactive() {
+            return Ok(());
+        }
+
+        self.context.printer.important_warning(&format!(
+            "the margin takes {} beyond 32 bits, which cannot be undone; if an int column stores \
+             the IDs, answer `n`, and pass it with --column or choose a smaller --margin",
+            names.join(", ")
+        ));
+        self.ask("go beyond 32 bits?")
+    }
+
     /// Lists the sequences that will move although the operator has named only others. At a
     /// terminal, fails unless the operator agrees.
     ///
@@ -65,25 +107,27 @@ impl Run<'_> {
             return Ok(());
         }
 
-        let printer = self.context.printer;
-        printer.important_warning(&format!(
+        self.context.printer.important_warning(&format!(
             "{}, so this recovery also moves sequences that you have not named, which cannot be \
              undone: {}",
             self.cause(),
             changes.join(", ")
         ));
 
-        let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
-        if self.args.execute && !is_interactive {
+        if self.args.execute && !is_interactive() {
             return Ok(());
         }
         self.suggest_continuing_tables();
         if !self.args.execute {
             return Ok(());
         }
+        self.ask("move these sequences too?")
+    }
 
+    /// Fails unless the operator answers yes.
+    fn ask(&self, question: &str) -> Result<(), Failure> {
         let _pause = status_line::pause();
-        printer.important_note("move these sequences too? [y/N]");
+        self.context.printer.important_note(&format!("{question} [y/N]"));
         if read_consent() {
             return Ok(());
         }
@@ -130,6 +174,10 @@ fn change(plan: Option<&Plan>) -> Option<String> {
     let target = plan.target.filter(|_| plan.action.is_change())?;
     let scope = if plan.evidence.is_per_key { " for each key" } else { "" };
     Some(format!("margin {}{scope}", target.margin))
+}
+
+fn is_interactive() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 /// Reads one line, and returns whether it says yes.

@@ -7,15 +7,24 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::{Action, Host, Plan};
+use lamport_seq::recovery::{Action, Plan};
 
 use super::Run;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::key_report::counted;
 use crate::report::on_the_same_store;
 
 pub(super) const RETRY: &str =
     "resolve the problem and run the command again; it continues where this run has stopped";
+
+pub(super) const RESUME: &str = "running servers resume within 5 s; restart all other clients";
+
+pub(super) const DRY_RUN: &str =
+    "nothing was changed: this was a dry run; pass --execute to apply it";
+
+/// The number of hosts that a plan names because they have not published.
+const LISTED_HOSTS: usize = 5;
 
 const QUESTION: &str = "pass --complete if every host that has used the store has published, or if no \
     client or command has run since the backup was started; otherwise pass --incomplete, which \
@@ -41,7 +50,9 @@ impl Run<'_> {
             return Err(Failure::refused(message).hint(hint).into());
         }
 
-        if !args.publish {
+        if self.continues_tables {
+            self.advise_on_existing_tables();
+        } else if !args.publish {
             self.list_hosts()?;
             self.suggest_columns();
             if recovery.is_unanswered() {
@@ -93,18 +104,35 @@ impl Run<'_> {
         }
 
         let hosts = self.connection.wait(self.recovery.hosts())?;
-        if hosts.iter().all(|host| host.published.is_none()) {
+        let mut unpublished = Vec::new();
+        for host in &hosts {
+            let name = &host.name;
+            match host.published {
+                Some(Duration::ZERO) => {
+                    self.note(&format!("host {name}: its evidence is included"))
+                }
+                Some(age) => {
+                    let age = humantime::format_duration(age);
+                    self.note(&format!("host {name}: published {age} ago"));
+                }
+                None => unpublished.push(name),
+            }
+        }
+        if unpublished.len() == hosts.len() {
             self.note("no host has published its evidence");
         }
-        for Host { name, published, .. } in hosts {
-            self.note(&match published {
-                Some(Duration::ZERO) => format!("host {name}: its evidence is included"),
-                Some(age) => {
-                    format!("host {name}: published {} ago", humantime::format_duration(age))
-                }
-                None => format!("host {name}: has reserved IDs, but has not published"),
-            });
+
+        for name in unpublished.iter().take(LISTED_HOSTS) {
+            self.note(&format!("host {name}: has reserved IDs, but has not published"));
         }
+        if unpublished.len() > LISTED_HOSTS {
+            let count = counted((unpublished.len() - LISTED_HOSTS) as u64, "more host");
+            self.note(&format!("not shown: {count} with reserved IDs and no published evidence"));
+        }
+        self.note(
+            "other hosts may have reserved IDs too, because only a sample of recent records was \
+             searched for hosts",
+        );
         Ok(())
     }
 
@@ -180,8 +208,8 @@ impl Run<'_> {
 
         if recovery.is_in_doubt() {
             self.note(
-                "a lost jump can use up the margin: pass --migration PLAN if a `migrate seed` or \
-                 `extend` may be lost, and a larger --margin for a lost `advance` or recovery",
+                "if the store has also lost an advance or an earlier recovery, pass a larger \
+                 --margin; if you have migrated from SQL, pass --migration PLAN",
             );
         }
 
@@ -198,11 +226,7 @@ impl Run<'_> {
                      them alone could repeat IDs",
                 );
             }
-            self.note(if args.execute {
-                "running servers resume within 5 s; restart all other clients"
-            } else {
-                "nothing was changed: this was a dry run; pass --execute to apply it"
-            });
+            self.note(if args.execute { RESUME } else { DRY_RUN });
         }
     }
 

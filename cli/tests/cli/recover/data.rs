@@ -1,5 +1,6 @@
 //! A recovery starts from the IDs in the application's tables.
 
+use insta::assert_snapshot;
 use test_support::assert_contains;
 
 use crate::env::{TestEnv, finish};
@@ -114,7 +115,7 @@ fn live_narrow_column_limits_the_margin_and_must_hold_the_next_id() {
 
     let report = env.ok(&RECOVER);
     assert_contains!(report, "may not cover a day of reserves");
-    assert_contains!(report, "has type int, which can hold only");
+    assert_contains!(report, "has type int, so its limit comes before");
     assert_eq!(shop.next("orders"), 47 + 21_474_836 + 1);
     assert_contains!(env.run(&["doctor", "--scan"]), "advice  narrow-column");
 
@@ -133,7 +134,7 @@ fn live_scan_starts_a_new_sequence_but_assumes_nothing_about_a_lost_one() {
     env.fails(1, "62387 from the data in", &["recover"]);
 
     let report = env.ok(&["recover", "orders", "--execute", "--wait=0s"]);
-    assert_contains!(report, "starts as a new one");
+    assert_contains!(report, "orders: created");
     assert_eq!(shop.next("orders"), 1_062_388);
     assert_eq!(env.json(&["status", "orders"])["max_value"], i32::MAX);
 
@@ -158,7 +159,7 @@ fn live_continuing_a_table_after_create_moves_no_other_sequence() {
     assert_contains!(env.ok(&["recover", "orders", "--incomplete"]), "refunds: would advance");
 
     let report = env.run(&["recover", "orders", "invoices", "--execute", "--wait=0s"]);
-    assert_contains!(report, "warning: cannot rule out a restore");
+    assert_contains!(report, "if it was restored or truncated");
     assert_eq!(shop.next("orders"), 1_000_000_501);
     assert_eq!(shop.next("invoices"), 1_000_071);
     assert_eq!(shop.next("refunds"), 1);
@@ -198,4 +199,51 @@ fn live_continuing_a_table_finds_a_restore_in_the_table_of_another_sequence() {
     assert_contains!(report, "`refunds` (margin 1000000000), `used` (margin 1000000000)");
     assert_eq!(shop.next("used"), 1_000_000_071);
     assert_eq!(shop.next("refunds"), 1_000_000_001);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_starting_a_sequence_reads_only_its_table_until_another_shows_a_loss() {
+    let shop = Shop::new("used = '$.data.id'\ntickets = '$.data.copy:tenant'");
+    let env = &shop.env;
+    env.ok(&["alloc", "used", "--create", "--count=5"]);
+    env.ok(&["create", "tickets", "--per-key"]);
+    shop.execute("INSERT INTO $.data (id, n) VALUES (5, 21317)");
+    let column = shop.qualify("--column=orders=$.data.n");
+    let plan = |options: &[&str]| {
+        let plan = env.run(&[&["recover", "orders", &column], options].concat());
+        plan.replace(&shop.qualify("$"), "shop")
+    };
+
+    assert_snapshot!(plan(&[]), @"
+    orders: would be created
+      largest ID  21317 in shop.data.n
+      next ID     1021318
+      gap         1000000 IDs, because a scan misses the IDs of deleted rows and those that writers still hold
+      definition  start 1 increment 1 min 1 max 2147483647
+    --- exit 0
+    note: scanned shop.data.n: 1 row, IDs from 21317 to 21317
+    note: this assumes that the store has lost nothing; if it was restored or truncated, follow docs/guides/recovery.md
+    note: once the table's old writers have stopped, --complete avoids the gap
+    note: nothing was changed: this was a dry run; pass --execute to apply it
+    ");
+    assert_contains!(plan(&["--complete"]), "next ID     21318", "gap         none");
+    assert_contains!(plan(&["--max=999999"]), "pass --complete to continue without a gap");
+
+    shop.execute("UPDATE $.counters SET value = 1 WHERE name = 'used' IF EXISTS");
+    assert_contains!(plan(&[]), "used: would advance", "scanned shop.data.copy:tenant");
+}
+
+#[test]
+#[ignore = "crashes: needs a default Cassandra node"]
+fn stock_starting_a_sequence_warns_only_without_a_protection() {
+    let shop = Shop::new("first = '$.data.id'\nsecond = '$.data.id'");
+    let env = &shop.env;
+    shop.execute("INSERT INTO $.data (id) VALUES (5)");
+    let start = |name| env.run(&["recover", name, "--execute", "--complete", "--wait=0s"]);
+
+    assert_contains!(start("first"), "first: created", "the store has no protection");
+    env.ok(&["init", "--protection=skip-ahead"]);
+    let report = start("second");
+    assert!(report.contains("second: created") && !report.contains("no protection"), "{report}");
 }

@@ -1,5 +1,6 @@
 //! End-to-end tests of `lseq recover`.
 
+mod age;
 mod backups;
 #[cfg(all(unix, feature = "serve"))]
 mod changes;
@@ -58,8 +59,9 @@ fn only_execute_changes_a_sequence_and_only_once() {
     warning: `invoices` appears to have lost writes, so this recovery also moves sequences that you have not named, which cannot be undone: `invoices` (margin 1000000000)
     note: no host has published its evidence
     note: host web-1: has reserved IDs, but has not published
+    note: other hosts may have reserved IDs too, because only a sample of recent records was searched for hosts
     note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps, unless the recovery has already begun
-    note: a lost jump can use up the margin: pass --migration PLAN if a `migrate seed` or `extend` may be lost, and a larger --margin for a lost `advance` or recovery
+    note: if the store has also lost an advance or an earlier recovery, pass a larger --margin; if you have migrated from SQL, pass --migration PLAN
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
     let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];
@@ -133,6 +135,7 @@ fn mistakes_change_nothing() {
         (2, "invalid JSON", "--from=table.txt"),
         (1, "check the name", "odrers --above=5"),
         (1, "no source shows", "odrers --increment=1"),
+        (1, "use `lseq create` instead", "odrers --increment=1"),
         (1, "--yes", "orders --above=2000000000"),
     ] {
         let arguments: Vec<_> =
