@@ -26,8 +26,8 @@ pub(crate) fn is_configured(store: &StoreHandle, name: &SequenceName) -> bool {
 }
 
 /// Fails if `new` would repeat an ID in one of its columns, or if reading one fails. Only warns of
-/// a column that does not exist, or that this client has no access to. The catalog's timeout applies
-/// to each page.
+/// a column that does not exist, or that this client has no access to. The catalog's timeout
+/// applies to each page.
 #[boxed]
 pub(super) async fn check(catalog: &Catalog, new: &NewSequence) -> Result<(), Error> {
     for (_, column) in catalog.store.id_columns().iter().filter(|(name, _)| *name == new.name) {

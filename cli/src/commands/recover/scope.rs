@@ -54,7 +54,7 @@ impl Run<'_> {
         self.context.printer.important_warning(&message(&reason));
     }
 
-    /// Says so if the run moves the sequences again, although they show no loss since the last one.
+    /// Warns if the run adds the margin although nothing shows a loss since the last recovery.
     pub(super) fn warn_of_repetition(&self) {
         if let Some(last) = self.last_recovery().filter(|_| self.recovery.is_in_doubt()) {
             self.context.printer.warning(&format!("{last}; this one adds the margin again"));
