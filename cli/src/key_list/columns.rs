@@ -357,6 +357,12 @@ pub(super) fn is_named_header(row: &Row<'_>) -> bool {
     row.filled().count() > 1 && !is_entry(row) && row.filled().any(is_name)
 }
 
+/// Returns whether `row` has several headings, one of which suggests IDs, as `last_number` does.
+pub(super) fn is_likely_header(row: &Row<'_>) -> bool {
+    let cells = || row.filled().map(|(_, cell)| cell);
+    cells().count() > 1 && cells().all(is_heading) && cells().any(suggests_value)
+}
+
 /// Returns whether `row` has a number in the value column, as far as the options determine it.
 pub(super) fn has_value(row: &Row<'_>, args: &KeyListArgs) -> bool {
     match args.value_column.as_deref().filter(|name| name.parse::<usize>().is_ok()) {

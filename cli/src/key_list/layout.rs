@@ -44,6 +44,15 @@ impl Layout {
             return Err(Problem::new(row.line, cause, hint));
         };
 
+        // If the first entries are damaged, one of them has been taken for the header, and the real
+        // header for a title. Start at that header instead, so that the error names the entry.
+        let has_valid_titles =
+            check_titles(&sample.rows[..index], &sample.rows[index], args).is_ok();
+        let (sample, index) = match find_header_up_to(&samples, sample.rows[index].line) {
+            Some(header) if !has_valid_titles => header,
+            _ => (sample, index),
+        };
+
         let Sample { separator, ref rows } = *sample;
         let first = &rows[index];
         check_titles(&rows[..index], first, args)?;
@@ -234,6 +243,18 @@ fn find_first_row<'s, 'a>(
         index = index.saturating_sub(1);
     }
     Some((sample, index))
+}
+
+/// Returns the sample and the index of the last row up to `line` that looks like a header.
+fn find_header_up_to<'s, 'a>(
+    samples: &'s [Sample<'a>],
+    line: usize,
+) -> Option<(&'s Sample<'a>, usize)> {
+    let is_wanted = |row: &Row<'_>| row.line <= line && columns::is_likely_header(row);
+    let found = samples
+        .iter()
+        .filter_map(|sample| Some((sample, sample.rows.iter().rposition(is_wanted)?)));
+    found.max_by_key(|(sample, index)| sample.rows[*index].line)
 }
 
 /// Checks that no entry is skipped as one of the `titles`, and that `first` has several cells.
