@@ -4,11 +4,29 @@ use std::collections::BTreeMap;
 
 use lamport_seq::__private::text::table::{self, Reader, TableError, excerpt, is_heading};
 
+/// The most IDs within the range that are kept in memory, where each takes about 40 bytes.
+const MAX_IDS: usize = 10_000_000;
+/// A line is split into cells, which can take many times its size.
+const MAX_LINE_BYTES: usize = 64 * 1024;
+
 /// Returns how often each ID within `range` occurs in `text`.
 ///
 /// Skips table borders, row counts, empty rows and columns, a header, and titles that are followed
 /// by an empty row. Anything else is an error, because a skipped ID would be reported as missing.
 pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, TableError> {
+    parse_at_most(text, range, MAX_IDS)
+}
+
+fn parse_at_most(
+    text: &str,
+    range: [i64; 2],
+    max_ids: usize,
+) -> Result<BTreeMap<i64, u32>, TableError> {
+    if let Some(index) = text.lines().position(|line| line.len() > MAX_LINE_BYTES) {
+        let problem = format!("it is longer than {} KiB", MAX_LINE_BYTES / 1024);
+        return Err(TableError::Line(index + 1, problem));
+    }
+
     let range = range[0].min(range[1])..=range[0].max(range[1]);
     let mut ids = BTreeMap::new();
     let mut id_column = None;
@@ -42,6 +60,13 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, T
             _ => return Err(row.problem(format!("`{}` is not an ID", excerpt(row.text.trim())))),
         }
         id_column = Some(column);
+
+        if ids.len() > max_ids {
+            return Err(TableError::Table(format!(
+                "the list has more than {max_ids} IDs in the range; check one part of the range at \
+                 a time"
+            )));
+        }
     }
 
     // A failed export produces an empty list, which would make every ID look missing.
@@ -123,6 +148,21 @@ mod tests {
         ] {
             assert_eq!(read(list.as_bytes()), Err(expected.to_owned()), "{list:?}");
         }
+    }
+
+    #[test]
+    fn only_distinct_ids_in_the_range_count_toward_the_limit() {
+        let list = "1\n2\n2\n3\n";
+        assert_eq!(parse_at_most(list, [1, 2], 2).unwrap().len(), 2);
+
+        let error = parse_at_most(list, [1, 3], 2).unwrap_err().to_string();
+        assert!(error.starts_with("the list has more than 2 IDs in the range"), "{error}");
+    }
+
+    #[test]
+    fn long_lines_are_refused_before_they_are_split() {
+        let list = format!("1\n{}", "2,".repeat(MAX_LINE_BYTES));
+        assert_eq!(read(list.as_bytes()), Err("line 2: it is longer than 64 KiB".to_owned()));
     }
 
     proptest! {

@@ -1,5 +1,6 @@
 //! Decodes the text encodings that editors, spreadsheets and shells produce.
 
+use std::borrow::Cow;
 use std::io;
 
 /// The error for bytes that cannot be decoded as text.
@@ -35,9 +36,9 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] | [0x1f, 0x8b, ..] => {
             return Err(NotText::after("", Problem::Archive));
         }
-        [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
-        [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes)?,
-        _ => utf8(bytes)?.to_owned(),
+        [0xff, 0xfe, units @ ..] => Cow::Owned(utf16(units, u16::from_le_bytes)?),
+        [0xfe, 0xff, units @ ..] => Cow::Owned(utf16(units, u16::from_be_bytes)?),
+        _ => Cow::Borrowed(utf8(bytes)?),
     };
 
     // Some programs add another byte-order mark on every save.
@@ -45,7 +46,10 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
     if let Some(zero) = text.find('\0') {
         return Err(NotText::after(&text[..zero], Problem::Zero));
     }
-    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+
+    // A list can be large, so copy it only as often as necessary.
+    let text = text.replace("\r\n", "\n");
+    Ok(if text.contains('\r') { text.replace('\r', "\n") } else { text })
 }
 
 /// Returns `text` with the line endings and byte-order mark of `before`. UTF-16 becomes UTF-8.

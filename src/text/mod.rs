@@ -17,7 +17,7 @@ mod visible;
 pub use self::connection_string::{SqlUrl, credentials, has_password, password_parameter};
 pub use self::duration::{InvalidDuration, duration};
 pub use self::encoding::{NotText, saved, saved_like};
-pub use self::file::{path, read};
+pub use self::file::{path, read, read_pem};
 pub use self::quoted::split_quoted;
 pub use self::value::{NotAValue, password, value};
 pub use self::visible::{

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::text;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::client::verify_server_cert_signed_by_trust_anchor;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
@@ -28,14 +29,16 @@ impl Tls {
     pub(crate) fn read(files: &TlsFiles) -> Result<Self, Error> {
         let TlsFiles { certificate, key } = files;
         let problem = |file: &Path, problem: String| Error::Tls { file: file.to_owned(), problem };
-        let chain = CertificateDer::pem_file_iter(certificate)
-            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+        let read = |file| text::read_pem(file).map_err(|error| problem(file, error.to_string()));
+
+        let chain = CertificateDer::pem_slice_iter(&read(certificate)?)
+            .collect::<Result<Vec<_>, _>>()
             .map_err(|error| problem(certificate, error.to_string()))?;
         if chain.is_empty() {
             return Err(problem(certificate, "no certificate found".to_owned()));
         }
-        let secret =
-            PrivateKeyDer::from_pem_file(key).map_err(|error| problem(key, error.to_string()))?;
+        let secret = PrivateKeyDer::from_pem_slice(&read(key)?)
+            .map_err(|error| problem(key, error.to_string()))?;
         let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .and_then(|config| config.with_no_client_auth().with_single_cert(chain.clone(), secret))

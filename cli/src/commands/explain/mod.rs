@@ -51,7 +51,8 @@ pub(crate) struct Args {
     /// The last ID of the range
     #[arg(allow_negative_numbers = true)]
     last: Option<i64>,
-    /// File with the IDs that the application uses, one per line; `-` reads standard input
+    /// File with the IDs that the application uses, one per line; `-` reads standard input. The
+    /// limits are 256 MiB, and 10 million IDs and 1 million gaps within the range
     #[arg(long, value_name = "FILE", requires = "last")]
     used: Option<PathBuf>,
 }
@@ -78,6 +79,10 @@ impl Args {
         let explained = connection.wait(connection.catalog().explain(&name, ids))?;
         if explained.is_empty() {
             return Err(no_id(&name, self.id, self.last).into());
+        }
+
+        if let Some(used) = &used {
+            used.check_size(&explained)?;
         }
 
         let count = explained.iter().map(|part| part.ids.len()).fold(0, u64::saturating_add);

@@ -15,6 +15,9 @@ use crate::status_line;
 
 /// Enough for about 25 million IDs.
 const MAX_FILE_SIZE: u64 = 256 << 20;
+/// The most runs of consecutive IDs that are compared. Each can add two rows to the report, which
+/// is sorted in memory.
+const MAX_RUNS: usize = 1_000_000;
 
 /// How often the application uses each ID in the requested range.
 #[derive(Debug)]
@@ -45,6 +48,19 @@ impl Used {
         id_list::parse(&text, range).map(Self).map_err(|problem| refused(&problem.to_string()))
     }
 
+    /// Fails if the report on `parts` could be too large for the memory.
+    pub(super) fn check_size(&self, parts: &[Explained]) -> Result<(), Failure> {
+        if parts.iter().map(|part| self.count_runs(part.ids)).sum::<usize>() > MAX_RUNS {
+            let message = format!("the list has more than {MAX_RUNS} gaps or repeated IDs");
+            return Err(Failure::usage(message).hint("check one part of the range at a time"));
+        }
+        Ok(())
+    }
+
+    fn count_runs(&self, ids: IdRange) -> usize {
+        self.within(ids).chunk_by(|one, next| is_same_run(ids, *one, *next)).count()
+    }
+
     /// Returns the IDs in `part` that are missing, duplicated, or used without being issued.
     pub(super) fn compare(&self, part: &Explained) -> Vec<Finding> {
         let is_wanted = |uses: u32| {
@@ -62,13 +78,9 @@ impl Used {
     /// Splits `ids` into consecutive ranges whose IDs occur equally often in the list, and returns
     /// each range with that count. IDs that are not in the list have a count of 0.
     fn pieces(&self, ids: IdRange) -> Vec<(IdRange, u32)> {
-        let is_same_run = |&(id, uses): &(i64, u32), &(next_id, next_uses): &(i64, u32)| {
-            id.checked_add(ids.increment()) == Some(next_id) && uses == next_uses
-        };
-
         let mut pieces = Vec::new();
         let mut rest = Some(ids);
-        for run in self.within(ids).chunk_by(is_same_run) {
+        for run in self.within(ids).chunk_by(|one, next| is_same_run(ids, *one, *next)) {
             let (first, uses) = run[0];
             let up_to_run =
                 rest.and_then(|rest| IdRange::new(rest.first(), first, ids.increment()));
@@ -105,6 +117,11 @@ impl Used {
         }
         entries
     }
+}
+
+/// Returns whether two used IDs follow each other in `ids`, and are used equally often.
+fn is_same_run(ids: IdRange, (id, uses): (i64, u32), (next_id, next_uses): (i64, u32)) -> bool {
+    id.checked_add(ids.increment()) == Some(next_id) && uses == next_uses
 }
 
 const FORMAT_HINT: &str =

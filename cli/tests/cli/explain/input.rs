@@ -25,3 +25,15 @@ fn invalid_lists_are_rejected_before_connecting() {
         env.fails(2, "", &["explain", "orders", id]);
     }
 }
+
+#[test]
+#[ignore = "exhaustive: reads a million IDs"]
+fn exhaustive_a_list_with_too_many_gaps_is_refused() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    let odd_ids: Vec<_> = (1..=2_000_001).step_by(2).map(|id| id.to_string()).collect();
+    env.write("used", &odd_ids.join("\n"));
+
+    let explain = |last| ["explain", "orders", "1", last, "--used", "used"];
+    env.fails(2, "more than 1000000 gaps", &explain("2000001"));
+    env.fails(1, "IN USE", &explain("9"));
+}

@@ -32,7 +32,7 @@ fn invalid_options_are_rejected_before_binding() {
     ");
     assert_snapshot!(env.run(&["serve", "--tls-cert", "cert.pem", "--tls-key", "key.pem"]), @"
     --- exit 2
-    error: cert.pem: I/O error: No such file or directory (os error 2)
+    error: cert.pem: No such file or directory (os error 2)
 
     hint: --tls-cert and --tls-key must be a matching pair of PEM files
     ");
@@ -142,5 +142,18 @@ fn serve_table_accepts_the_command_line_options() {
         let shown = start(wrong);
         assert!(shown.starts_with("--- exit 2\nerror: lseq.toml, line 3: `"), "{shown}");
         assert!(!shown.contains("S3cret"), "{shown}");
+    }
+}
+
+#[test]
+fn oversized_certificates_and_keys_are_refused() {
+    let env = TestEnv::embedded();
+    std::fs::File::create(env.path("big.pem")).unwrap().set_len(5 << 20).unwrap();
+    let valid = concat!(env!("CARGO_MANIFEST_DIR"), "/../serve/tests/serve/tls/certificate.pem");
+
+    for certificate in ["big.pem", valid] {
+        let tls = ["--tls-cert", certificate, "--tls-key", "big.pem"];
+        let serve = ["serve", "--create=orders", "--http=127.0.0.1:0"];
+        env.fails(2, "big.pem: it is larger than 4 MiB", &[&serve[..], &tls].concat());
     }
 }

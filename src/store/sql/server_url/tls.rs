@@ -1,10 +1,9 @@
 //! Chooses the TLS mode of a URL, which is never weaker than any of its parameters asks.
 
-use std::fs::{self, File};
-use std::io;
+use std::{fs, io};
 
 use super::{Environment, InvalidUrl, Parameters, invalid};
-use crate::text::SqlUrl;
+use crate::text::{SqlUrl, read_pem};
 
 /// Parts of the names and values with which other drivers ask for TLS.
 const TLS_WORDS: [&str; 8] =
@@ -124,7 +123,8 @@ impl Tls {
         })
     }
 
-    /// Fails if a file cannot be read. The driver would report a network error without its name.
+    /// Fails if a file cannot be read or is too large. The driver would report a network error
+    /// without its name, or run out of memory.
     pub(super) fn check_files(&self) -> Result<(), InvalidUrl> {
         for (description, path) in &self.files {
             check_readable(path).map_err(|error| {
@@ -147,7 +147,7 @@ fn other_certificates_warning(url: SqlUrl<'_>) -> String {
 fn check_readable(path: &str) -> io::Result<()> {
     match fs::metadata(path)? {
         metadata if metadata.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-        metadata if metadata.is_file() => File::open(path).map(drop),
+        metadata if metadata.is_file() => read_pem(path.as_ref()).map(drop),
         // Opening a pipe could block.
         _ => Ok(()),
     }

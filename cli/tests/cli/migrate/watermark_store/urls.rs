@@ -212,13 +212,15 @@ fn sources_ignored_parameter_is_reported_once_without_its_value() {
 }
 
 #[test]
-fn missing_files_are_named() {
+fn missing_and_oversized_files_are_named() {
     let env = TestEnv::embedded();
+    std::fs::File::create(env.path("big.pem")).unwrap().set_len(5 << 20).unwrap();
     let socket = env.path("missing").display().to_string();
     for (scheme, parameter, why) in [
         ("postgres", "sslrootcert=no.pem", "cannot read the CA file no.pem"),
         ("mysql", "ssl-ca=no.pem", "cannot read the CA file no.pem"),
         ("postgres", "sslkey=no.pem", "cannot read the client key no.pem"),
+        ("postgres", "sslcert=big.pem", "big.pem: it is larger than 4 MiB"),
     ] {
         let url = format!("{scheme}://shop@/shop?host={socket}&{parameter}");
         env.fails(1, why, &["init", "--watermark-store", &url]);

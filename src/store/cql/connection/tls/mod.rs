@@ -23,6 +23,7 @@ use super::options::TlsOptions;
 use super::reload::Reloading;
 use crate::error::{Error, invalid};
 use crate::runtime::lock;
+use crate::text;
 
 /// The TLS state of one session.
 #[derive(Clone, Debug)]
@@ -141,35 +142,35 @@ impl fmt::Debug for ClientCertificate {
 }
 
 fn certificates(parameter: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let read = CertificateDer::pem_file_iter(path)
-        .and_then(Iterator::collect::<Result<Vec<_>, pem::Error>>);
-    match read {
+    let contents = read(parameter, path)?;
+    match CertificateDer::pem_slice_iter(&contents).collect::<Result<Vec<_>, _>>() {
         Ok(found) if !found.is_empty() => Ok(found),
         Ok(_) | Err(pem::Error::NoItemsFound) => Err(invalid(format!(
             "{parameter}: no certificate in `{}`; expected PEM with a BEGIN CERTIFICATE line",
             path.display()
         ))),
-        Err(error) => Err(unreadable(parameter, path, &error)),
+        Err(error) => Err(malformed(parameter, path, &error)),
     }
 }
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    match PrivateKeyDer::from_pem_file(path) {
+    match PrivateKeyDer::from_pem_slice(&read("key", path)?) {
         Ok(key) => Ok(key),
         Err(pem::Error::NoItemsFound) => Err(invalid(format!(
             "key: no private key in `{}`; expected an unencrypted PEM key",
             path.display()
         ))),
-        Err(error) => Err(unreadable("key", path, &error)),
+        Err(error) => Err(malformed("key", path, &error)),
     }
 }
 
-fn unreadable(parameter: &str, path: &Path, error: &pem::Error) -> Error {
-    let path = path.display();
-    match error {
-        pem::Error::Io(error) => invalid(format!("{parameter}: cannot read `{path}`: {error}")),
-        error => invalid(format!("{parameter}: `{path}` is not valid PEM: {error}")),
-    }
+fn read(parameter: &str, path: &Path) -> Result<Vec<u8>, Error> {
+    text::read_pem(path)
+        .map_err(|error| invalid(format!("{parameter}: cannot read `{}`: {error}", path.display())))
+}
+
+fn malformed(parameter: &str, path: &Path, error: &pem::Error) -> Error {
+    invalid(format!("{parameter}: `{}` is not valid PEM: {error}", path.display()))
 }
 
 fn unusable(parameter: &str, path: &Path, error: &rustls::Error) -> Error {
@@ -237,6 +238,16 @@ mod tests {
             .unwrap();
         let error = error_for(&malformed);
         assert!(error.contains("not valid PEM"), "{error}");
+    }
+
+    #[test]
+    fn oversized_files_are_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        file.as_file().set_len(5 << 20).unwrap();
+
+        for error in [error_for(file.path()), private_key(file.path()).unwrap_err().to_string()] {
+            assert!(error.ends_with("it is larger than 4 MiB"), "{error}");
+        }
     }
 
     #[test]
