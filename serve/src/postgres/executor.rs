@@ -111,10 +111,11 @@ impl Executor {
         max_rows: u64,
         parameters: &[Input],
     ) -> Result<Rows, PgError> {
-        // Any cell may need an ID, so the limit on IDs per request applies to the number of cells.
+        // The limit on IDs per request also bounds the rows of a query that takes no IDs.
         if count > 1 {
-            let cells = count.saturating_mul(items.len() as u64);
-            let checked = self.shared.ids.check(cells);
+            let ids_per_row =
+                items.iter().filter(|item| matches!(item, Expression::Next(_))).count();
+            let checked = self.shared.ids.check(count.saturating_mul(ids_per_row.max(1) as u64));
             checked.map_err(|error| PgError::limit(error.to_string()))?;
         }
 

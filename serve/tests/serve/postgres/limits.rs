@@ -85,3 +85,12 @@ async fn catalog_reads_only_the_requested_sequences() {
     let mut client = Client::connect(running.postgres).await;
     assert_eq!(client.query(all).await[1..3], ["D orders", "C SELECT 1"]);
 }
+
+#[tokio::test]
+async fn constants_do_not_count_as_ids() {
+    let options = Options { ids_per_call: 100, ..Options::default() };
+    let (_running, mut client) = super::start(options).await;
+
+    let rows = client.query("select 'a', nextval('orders') from generate_series(1, 100)").await;
+    assert_eq!(rows.last().unwrap(), "C SELECT 100");
+}

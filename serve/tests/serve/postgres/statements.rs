@@ -114,6 +114,7 @@ async fn generate_series_allocates_all_ids_or_none() {
             ("select nextval('orders') from generate_series(1, '')", &["E 42601"]),
             ("select nextval('orders') from generate_series(1, 2) limit 1", &["E 42601"]),
             ("select nextval('orders') from generate_series(1, 2) where false", &["E 42601"]),
+            ("select 'a' from generate_series(1, 101)", &["E 54000"]),
             ("select nextval('orders')", &[header, "D 5", "C SELECT 1"]),
         ],
     )
