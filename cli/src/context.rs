@@ -17,7 +17,7 @@ use crate::lookup::Lookup;
 use crate::printer::Printer;
 use crate::runner::Runner;
 use crate::watermarks::WatermarkFlags;
-use crate::{default_store, logging, variables};
+use crate::{default_store, logging};
 
 /// The default timeout for one operation.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -148,7 +148,7 @@ impl Context {
     }
 
     /// Returns the settings of the default store, unless a store is configured.
-    fn selected_default(&self) -> Result<Option<Settings>, Failure> {
+    pub(crate) fn selected_default(&self) -> Result<Option<Settings>, Failure> {
         let config = self.config()?;
         config.get("store")?.is_none().then(|| default_store::settings(config)).transpose()
     }
@@ -224,13 +224,10 @@ impl Context {
         let tables = Tables::parse(config.file.as_ref().map_or("", |(_, text)| text));
         let tables = tables.map_err(|(at, problem)| config.problem_at(at, &problem))?;
 
-        if let Some(file) = &self.config {
-            for (variable, key) in variables::overriding(&config) {
-                self.printer.warning(&format!(
-                    "{variable} overrides `{key}` in {}; to use the file's value, run \
-                     `unset {variable}`",
-                    file.display()
-                ));
+        // Even with `--quiet`, because using the wrong store by accident issues duplicates.
+        for key in ["store", "watermark_store"] {
+            if let Some(warning) = config.override_warning(key) {
+                self.printer.important_warning(&warning);
             }
         }
         default_store::warn_of_unused_columns(&config, self.printer);

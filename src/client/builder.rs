@@ -242,6 +242,7 @@ impl Origin {
                 (Some(store), Settings { columns: config.id_columns()?, ..Settings::default() })
             }
             _ => {
+                warn_if_overridden(config, "store");
                 let hint =
                     format!("set LSEQ_STORE, or pass a URL to `Client::connect`; {URL_HINT}");
                 let missing = || invalid_setting("no store is configured", Some(&hint));
@@ -249,8 +250,16 @@ impl Origin {
             }
         };
 
+        warn_if_overridden(config, "watermark_store");
         let watermarks = Watermarks::new(config, settings.file().is_some())?;
         Ok((store, Settings { watermarks, timeout: config.timeout()?, ..settings }))
+    }
+}
+
+/// Warns if a variable selects another database than the configuration file does.
+fn warn_if_overridden(config: &Config, key: &str) {
+    if let Some(warning) = config.override_warning(key) {
+        tracing::warn!("{warning}");
     }
 }
 

@@ -95,6 +95,22 @@ impl Config {
         }
     }
 
+    /// Returns a warning if the environment gives `key` another value than the configuration file
+    /// does. It quotes neither value, because a URL may contain a password.
+    pub fn override_warning(&self, key: &str) -> Option<String> {
+        let (file, _) = self.file.as_ref().filter(|_| !self.given.contains_key(key))?;
+        let in_file = self.in_file.get(key)?;
+        let name = variable_of(key);
+        let in_environment = variable(&name).ok()??;
+
+        (text::value(in_file).ok() != text::value(&in_environment).ok()).then(|| {
+            format!(
+                "{name} overrides `{key}` in {}; to use the file's value, run `unset {name}`",
+                file.display()
+            )
+        })
+    }
+
     /// Returns the timeout for one operation, if one is set.
     pub fn timeout(&self) -> Result<Option<Duration>, Error> {
         if self.given_timeout.is_some() {

@@ -111,6 +111,16 @@ fn a_variable_that_overrides_an_explicit_configuration_is_reported() {
 }
 
 #[test]
+fn a_variable_that_overrides_the_file_of_another_variable_is_reported() {
+    let env = beside_a_configuration().with("LSEQ_CONFIG", "lseq.toml");
+    let env = env.with("LSEQ_STORE", "sqlite:other.db");
+    let line = words("alloc orders --create --quiet");
+    assert_contains!(env.run(&line), "1\n--- exit 0\n", "run `unset LSEQ_STORE`");
+
+    assert_eq!(env.without("LSEQ_STORE").run(&line), "1\n");
+}
+
+#[test]
 fn commands_outside_the_hints_of_errors_name_the_configuration_once() {
     let env = beside_a_configuration();
     env.ok(&words("create orders --config lseq.toml"));
