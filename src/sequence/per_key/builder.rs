@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::cache::Cache;
+use super::missing_feature::warn_without_sqlite;
 use super::{Inner, PerKeySequence};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
@@ -106,6 +107,7 @@ impl PerKeySequenceBuilder {
         let opening = Parent::open(protocol, deadline);
         let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
         options.store.guard().warn_if_unprotected();
+        warn_without_sqlite(&options.store);
 
         Ok(PerKeySequence(Arc::new(Inner {
             store: options.store.clone(),

@@ -2,6 +2,7 @@
 
 mod builder;
 mod cache;
+mod missing_feature;
 
 use std::fmt;
 use std::sync::atomic::Ordering;
@@ -31,6 +32,10 @@ use crate::values::{Definition, Key, SequenceName};
 ///
 /// Keys have durable watermarks, like ordinary sequences. A lost write of one key stops the whole
 /// sequence for all clients until it is recovered; see `docs/guides/recovery.md`.
+///
+/// **Enable the crate's `sqlite` feature unless you use a watermark store.** Without it, a client
+/// cannot read the watermarks of keys that `lseq` keeps on its host, so it can miss lost writes and
+/// repeat numbers. Opening a sequence then logs a warning.
 ///
 /// # Examples
 ///
