@@ -283,8 +283,9 @@ impl Args {
         self.note_if_unchanged(context, &plan, request);
         let was_initialized = plan.statements().next().is_none();
         let needs_check = !was_initialized && readiness == Readiness::Ready;
-        let next_step = needs_check.then_some(NextStep::CheckStore);
-        Ok(Found { was_initialized, findings, is_new: makes_keyspace(&plan), next_step })
+        let is_new = makes_keyspace(&plan);
+        let check = if is_new { NextStep::CheckNewStore } else { NextStep::CheckStore };
+        Ok(Found { was_initialized, findings, is_new, next_step: needs_check.then_some(check) })
     }
 
     /// Runs the statements of `plan` and prints a summary. A dry run only prints the statements.

@@ -20,7 +20,7 @@ fn summary_replaces_the_statements_unless_they_are_requested() {
     created tables: shop.counters, shop.sequences, shop.lseq_meta, shop.leases, shop.watermarks, shop.notices, shop.reservations
     the schema is complete
     --- exit 0
-    note: next, check the store with `lseq doctor`
+    note: next, check the store with `lseq doctor`, and add a sequence: see `lseq create --help`
     ");
     let statements = env.ok(&["init", "--rf", "3", "--dry-run"]);
     assert!(env.ok(&["init", "--rf", "3", "-v"]).starts_with(&statements));
@@ -58,19 +58,20 @@ fn default_cluster_gets_a_choice_of_protections() {
     // These commands would fail without the keyspace.
     assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
     let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip-ahead"]);
-    assert!(skipping.contains("Paxos v1") && !skipping.contains("warning"), "{skipping}");
+    assert!(!skipping.contains("warning"), "{skipping}");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
-fn cassandra_gets_the_rules_for_node_changes_with_either_paxos() {
+fn cassandra_gets_one_link_to_the_rules_with_either_paxos() {
     for variant in ["v1", "v2"] {
         let cluster = default_cassandra().each(|node| node.settings(&[("paxos_variant", variant)]));
         let shown = advice(cluster, &["--dry-run", "--protection=skip-ahead"]);
 
-        assert_contains!(shown, "repair the keyspace before", "#changing-the-cluster");
-        assert!(!shown.contains("warning") && !shown.contains("stop all"), "{shown}");
-        assert_eq!(shown.contains("Paxos v2"), variant == "v1", "{shown}");
+        let expected = "note: the protection would be `skip-ahead`\n\
+            note: give the cluster's operator these rules, which prevent duplicate IDs when nodes \
+            change or crash: docs/guides/operations.md#changing-the-cluster\n";
+        assert_eq!(shown, expected);
     }
 }
 

@@ -17,6 +17,9 @@ const CRASH: &str = "commitlog-periodic";
 const PAXOS_V1: &str = "paxos-v1";
 const SCYLLADB_VNODES: &str = "vnode-topology";
 
+const OPERATOR_RULES: &str = "give the cluster's operator these rules, which prevent duplicate IDs \
+    when nodes change or crash: docs/guides/operations.md#changing-the-cluster";
+
 fn depends_on_protection(finding: &Finding) -> bool {
     finding.level != Level::Unseen && [CRASH, PAXOS_V1, SCYLLADB_VNODES].contains(&finding.id)
 }
@@ -88,7 +91,7 @@ pub(super) fn on_protection(
                     context.printer.note(&on_the_same_store(&alternative, context));
                 }
             }
-            paxos_v1 => on_changing_cassandra(context, paxos_v1),
+            _ => context.printer.note(OPERATOR_RULES),
         }
     }
 
@@ -100,22 +103,6 @@ pub(super) fn on_protection(
         skip_obstacles::warn_of_all(context, &connection, protection);
     }
     Readiness::Ready
-}
-
-/// Gives the rules under which clients can keep running while a Cassandra cluster changes.
-fn on_changing_cassandra(context: &Context, paxos_v1: Option<&Finding>) {
-    context.printer.note(
-        "to avoid duplicate IDs, change one node at a time, repair the keyspace before you replace \
-         or remove a dead node and after every node change or crash, and change its replication \
-         by one replica at a time",
-    );
-    context.printer.note(
-        "clients can keep running meanwhile, unless the replication strategy changes; give \
-         docs/guides/operations.md#changing-the-cluster to the cluster's operator",
-    );
-    if let Some(finding) = paxos_v1 {
-        context.printer.note(&finding.problem);
-    }
 }
 
 fn ask_for_protection(context: &Context, is_dry_run: bool) {

@@ -6,13 +6,13 @@ use lamport_seq::__private::{Declaration, Suggestion};
 use super::Found;
 use super::protection::Request;
 use crate::context::Context;
-use crate::report::on_the_same_store;
 
 /// What the operator should do after the command.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum NextStep {
     AddSequence,
     CheckStore,
+    CheckNewStore,
     RestartAfterAddition,
     RestartAfterReplacement,
     RestartAfterRemoval,
@@ -39,14 +39,16 @@ impl NextStep {
     }
 
     pub(super) fn print(self, context: &Context) {
+        let check = format!("check the store with {}", Suggestion::Doctor);
         let step = match self {
             Self::AddSequence if cfg!(feature = "migrate") => {
                 "add a sequence: see `lseq create --help`, or `lseq migrate --help` for \
                  existing IDs"
             }
             Self::AddSequence => "add a sequence: see `lseq create --help`",
-            Self::CheckStore => {
-                &on_the_same_store(&format!("check the store with {}", Suggestion::Doctor), context)
+            Self::CheckStore => &check,
+            Self::CheckNewStore => {
+                &format!("{check}, and add a sequence: see `lseq create --help`")
             }
             Self::RestartAfterAddition => {
                 "if clients are running without the watermark store, set LSEQ_WATERMARK_STORE and \
