@@ -34,6 +34,7 @@ pub struct Config {
     pub(crate) install_recorder: bool,
     pub(crate) auto_recover: bool,
     pub(crate) accepted_findings: Vec<String>,
+    pub(crate) is_default_store: bool,
 }
 
 impl Config {
@@ -52,6 +53,7 @@ impl Config {
             install_recorder: false,
             auto_recover: false,
             accepted_findings: Vec::new(),
+            is_default_store: false,
         }
     }
 
@@ -137,6 +139,13 @@ impl Config {
     #[doc(hidden)]
     pub fn accept_findings(mut self, ids: Vec<String>) -> Self {
         self.accepted_findings = ids;
+        self
+    }
+
+    /// Says that the operator has named no store, which errors for missing sequences then mention.
+    #[doc(hidden)]
+    pub fn default_store(mut self, is_default: bool) -> Self {
+        self.is_default_store = is_default;
         self
     }
 

@@ -16,6 +16,9 @@ use super::{Ids, PAGE_SIZE};
 const INTERVAL: Duration = Duration::from_secs(30);
 /// How many sequences are opened at a time. This leaves SQL connections for requests.
 const CONCURRENCY: usize = 2;
+/// How many dropped sequences each pass reads again, in case they have been revived. An old store
+/// can have thousands, and a request opens a revived one in any case.
+const DROPPED_PER_PASS: usize = 20;
 
 impl Ids {
     pub(super) fn keeps_outage_buffers(&self) -> bool {
@@ -56,8 +59,15 @@ impl Ids {
             Ok(names) => names,
             Err(error) => return tracing::warn!(%error, "cannot look for new sequences"),
         };
+
+        let closed = names.into_iter().filter(|name| self.state(name.as_str()).is_none());
+        let (mut dropped, others): (Vec<_>, Vec<_>) =
+            closed.partition(|name| lock(&self.dropped).contains(name));
+        // The names are in random order, so each pass picks different ones.
+        dropped.truncate(DROPPED_PER_PASS);
+
         let mut tasks = JoinSet::new();
-        for name in names.into_iter().filter(|name| self.state(name.as_str()).is_none()) {
+        for name in others.into_iter().chain(dropped) {
             if tasks.len() >= CONCURRENCY {
                 tasks.join_next().await;
             }
@@ -68,7 +78,13 @@ impl Ids {
 
     async fn open_ahead(self: Arc<Self>, name: SequenceName) -> Option<()> {
         let row = self.store.store().read_quorum(&name, Instant::now() + self.wait).await;
-        let row = row.ok()?.filter(|row| !row.retired)?;
+        let row = row.ok()??;
+        if row.retired {
+            lock(&self.dropped).insert(name);
+            return None;
+        }
+        lock(&self.dropped).remove(&name);
+
         if !must_stay_unused(&row) {
             self.preload(&name).await.ok()?;
         } else if !self.is_known(name.as_str()) {
@@ -90,4 +106,85 @@ impl Ids {
 /// longer move its boundary.
 fn must_stay_unused(row: &Row) -> bool {
     row.timestamp.node.is_nil() && !row.is_per_key() && !row.definition().is_strict()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use lamport_seq::store::{Store, WatermarkStore};
+    use lamport_seq::testing::MemoryStore;
+    use lamport_seq::{Advance, Catalog, Definition, StoreHandle};
+    use test_support::{Intercepted, Interceptor, StoreResult};
+
+    use super::*;
+    use crate::config::Config;
+    use crate::options::Options;
+
+    /// Counts the reads of rows.
+    struct Counting(MemoryStore, Arc<AtomicUsize>);
+
+    impl Interceptor for Counting {
+        fn inner(&self) -> &dyn Store {
+            &self.0
+        }
+
+        async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+            self.1.fetch_add(1, Ordering::Relaxed);
+            self.0.read(name, deadline).await
+        }
+
+        fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+            self.0.watermarks()
+        }
+    }
+
+    /// Returns a server whose store has only dropped sequences, and the number of reads since then.
+    async fn with_dropped(count: usize) -> (Arc<Ids>, Arc<AtomicUsize>) {
+        let reads = Arc::<AtomicUsize>::default();
+        let store = StoreHandle::new(Intercepted(Counting(MemoryStore::new(), reads.clone())));
+        let catalog = Catalog::new(&store);
+        for name in (0..count).map(|number| format!("old{number}")) {
+            // Unlike an ordinary row, a per-key one is read again when it is compared.
+            catalog.create_per_key(name.as_str(), Definition::default()).await.unwrap();
+            catalog.drop(name.as_str()).await.unwrap();
+        }
+
+        reads.store(0, Ordering::Relaxed);
+        (Arc::new(Ids::new(store, &Config::new(Options::default()))), reads)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn later_passes_read_only_a_few_dropped_sequences() {
+        let count = 3 * DROPPED_PER_PASS;
+        let (ids, reads) = with_dropped(count).await;
+
+        ids.open_all().await;
+        assert_eq!(reads.swap(0, Ordering::Relaxed), count);
+        ids.open_all().await;
+        assert_eq!(reads.load(Ordering::Relaxed), DROPPED_PER_PASS);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_listing_compares_no_dropped_sequence() {
+        let (ids, reads) = with_dropped(3).await;
+
+        assert!(ids.list(usize::MAX).await.unwrap().is_empty());
+        assert_eq!(reads.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_revived_sequence_is_found() {
+        let (ids, _) = with_dropped(0).await;
+        let catalog = ids.catalog();
+        catalog.create("orders", Definition::default()).await.unwrap();
+        catalog.drop("orders").await.unwrap();
+        ids.open_all().await;
+        assert!(!ids.is_known("orders"));
+
+        let revival = Advance::above(5).recreate(Definition::default());
+        catalog.advance("orders", revival).await.unwrap();
+        ids.open_all().await;
+        assert!(ids.is_known("orders"));
+    }
 }

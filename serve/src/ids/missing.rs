@@ -55,8 +55,18 @@ impl Ids {
             return error;
         }
 
-        let has_key = naming == Naming::SeparateKey;
-        AllocError::Missing { hint: known.hint(name, has_key), similar, error: Box::new(error) }
+        let mut hint = known.hint(name, naming == Naming::SeparateKey);
+        if self.is_default_store {
+            // The sequence may exist in the store that was meant. Creating it here would repeat its
+            // IDs, so this must precede any such advice.
+            hint = format!(
+                "no store is configured, so this server uses the local file {}. If you meant \
+                 another store, restart the server with LSEQ_STORE or LSEQ_CONFIG. If you meant \
+                 that file: {hint}",
+                self.store.location().trim_start_matches("sqlite:")
+            );
+        }
+        AllocError::Missing { hint, similar, error: Box::new(error) }
     }
 
     /// Returns the names that may be shown to a client that asked for `missing`.

@@ -73,8 +73,12 @@ pub(crate) struct Ids {
     refused: Mutex<BTreeMap<SequenceName, State>>,
     /// The sequences that were read in order to fill a buffer, but had never issued an ID.
     unused: Mutex<HashSet<Box<str>>>,
+    /// The sequences that were read for that purpose, but had been dropped.
+    dropped: Mutex<HashSet<SequenceName>>,
     auto_recover: bool,
     names: NameCache,
+    /// Whether the store is the file that `lseq` uses if none is configured.
+    is_default_store: bool,
     pub(crate) volumes: Volumes,
 }
 
@@ -102,8 +106,10 @@ impl Ids {
             folded_names: RwLock::default(),
             refused: Mutex::default(),
             unused: Mutex::default(),
+            dropped: Mutex::default(),
             auto_recover: config.auto_recover,
             names: NameCache::default(),
+            is_default_store: config.is_default_store,
             volumes: Volumes::default(),
         }
     }
@@ -325,15 +331,8 @@ impl Ids {
 
         let _permit =
             timeout(self.wait, self.scans.acquire()).await.map_err(|_| AllocError::Busy)?;
-        let catalog = self.catalog();
-        let mut served = Vec::new();
-        let mut pages = admin::sequences(&catalog, PAGE_SIZE).until_shorter_than(PAGE_SIZE);
-        while served.len() < limit
-            && let Some(page) = pages.next().await?
-        {
-            served.extend(page.into_iter().flatten().filter(|info| !info.retired));
-        }
-        Ok(served)
+        let listed = admin::list_in_service(&self.catalog(), limit).await?;
+        Ok(listed.sequences.into_iter().flatten().collect())
     }
 
     fn catalog(&self) -> Catalog {

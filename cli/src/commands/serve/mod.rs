@@ -26,6 +26,10 @@ use crate::history::History;
 use crate::signals::Signals;
 use crate::{logging, status_line};
 
+const DEFAULT_STORE_WARNING: &str = "this server issues IDs from the default file, so they can \
+    repeat the IDs of any other store; unless this is a trial, restart it with --store, LSEQ_STORE \
+    or LSEQ_CONFIG";
+
 impl Args {
     /// Validates the options, connects to the store, creates the sequences in `--create`, and
     /// serves until a signal stops the server.
@@ -73,8 +77,14 @@ impl Args {
         )?;
         create_watermark_directory(&connection);
 
+        let is_default_store = context.selected_default()?.is_some();
+        if is_default_store {
+            context.printer.important_warning(DEFAULT_STORE_WARNING);
+        }
+
         // Build the configuration again, because `options` now includes the history recorder.
         let config = self.server_config(&file, options.clone(), &password);
+        let config = config.default_store(is_default_store);
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         create(&connection, to_create)?;
@@ -82,7 +92,11 @@ impl Args {
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
         // An idle server keeps nobody waiting.
         status_line::stop();
-        announce(context.printer, &server, &options, to_create)?;
+        // Clients need the server even if a log collector has died or its disk is full.
+        if let Err(error) = announce(context.printer, &server, &options, to_create) {
+            let error = format!("{:#}", anyhow::Error::from(error));
+            tracing::warn!(error, "cannot print the addresses; the server keeps running");
+        }
         Ok(connection.wait(until_stopped(server, signals, hangups)))
     }
 }

@@ -1,11 +1,13 @@
 //! Graceful shutdown, crashes and restarts.
 
 use std::os::unix::net::UnixDatagram;
+use std::process::Stdio;
+use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::Served;
-use crate::env::{TestEnv, assert_distinct, wait_until};
+use super::{Served, on_free_ports};
+use crate::env::{TestEnv, assert_distinct, closed_pipe, finish, full_disk, signal, wait_until};
 use crate::live::Live;
 
 #[test]
@@ -86,6 +88,28 @@ fn systemd_is_notified_of_startup_and_shutdown() {
     served.signal(Signal::TERM);
     assert_eq!(receive(), "STOPPING=1");
     assert_eq!(served.wait().0, Some(0));
+}
+
+#[test]
+fn the_server_runs_although_its_standard_output_fails() {
+    let mut outputs = vec![Stdio::from(closed_pipe())];
+    outputs.extend(full_disk().map(Stdio::from));
+
+    for stdout in outputs {
+        let env = TestEnv::with_sequence(&["orders"]);
+        let socket = UnixDatagram::bind(env.path("notify")).unwrap();
+        socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+
+        let mut lseq = env.command(&on_free_ports(["serve", "--linger=1ms"].into_iter()));
+        lseq.env("NOTIFY_SOCKET", env.path("notify")).stdout(stdout).stderr(Stdio::piped());
+        let server = lseq.spawn().unwrap();
+        let readiness = socket.recv(&mut [0; 64]);
+        signal(server.id().try_into().unwrap(), Signal::TERM);
+
+        let shown = env.snapshot(&finish(server));
+        assert!(readiness.is_ok() && shown.starts_with("--- exit 0\n"), "{shown}");
+        assert!(shown.contains("cannot print the addresses"), "{shown}");
+    }
 }
 
 #[test]
