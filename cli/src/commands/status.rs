@@ -1,5 +1,6 @@
 //! `lseq status`
 
+mod sequences;
 mod store;
 
 use lamport_seq::__private::text::visible_name;
@@ -18,9 +19,10 @@ const WARN_PERCENT: f64 = 90.0;
 
 /// Show the store's protection, or the state of a sequence
 ///
-/// Without a name, shows the store, its protection, and what a crash or a restore would do. Exits
-/// with 1 if the store has no protection although a crash can lose reservations, or if this client
-/// lacks the required watermark store. It does not examine the sequences; `lseq doctor` does.
+/// Without a name, shows whether sequences have stopped, the store's protection, and what a crash
+/// or a restore would do. Exits with 1 if the store has no protection although a crash can lose
+/// reservations, or if this client lacks the required watermark store. A stopped sequence causes
+/// only a warning, so use `lseq doctor` for alerts.
 ///
 /// With a name, shows the current value, definition and usage of that sequence.
 /// `used` is the share of the sequence's own IDs that is reserved. `full` also counts the values
@@ -31,13 +33,14 @@ const WARN_PERCENT: f64 = 90.0;
 /// watermark location is missing or cannot be read.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
-  lseq status         Show the store and its protection
+  lseq status         Show stopped sequences and the store's protection
   lseq status orders  Show the last reserved ID and how many remain
 
 With --json, for the store:
   {"store":..,"protection":..,"allow_unsafe_keys":..,"watermark_store":..,"crash":..,"restore":..}.
 protection is independent, skip-ahead or off. crash is repaired, synced, skips-ahead or unsafe.
 restore is repaired or needs-recovery. watermark_store is null unless the protection requires one.
+Stopped sequences add "stopped", with their names. A failed check adds "unchecked", with its cause.
 
 With --json, for a sequence:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,

@@ -1,6 +1,7 @@
 //! What `lseq status` says about a store.
 
 use insta::assert_snapshot;
+use lamport_seq::store::cql::scylla::errors::DbError;
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
 use tokio::runtime::Runtime;
@@ -18,6 +19,7 @@ fn with_watermark_store() -> TestEnv {
 fn real_time_a_file_survives_a_crash_but_not_a_restore() {
     let env = TestEnv::with_sequence(&["orders"]);
     assert_snapshot!(env.run(&["status", "-q"]), @"
+    sequences        1 in service, none stopped
     store            sqlite:[FOLDER]/ids.db
     protection       off
     crash            loses no reservation, because each one is synced to disk
@@ -36,6 +38,7 @@ fn a_watermark_store_is_named_and_nothing_is_written() {
     let before = files();
 
     assert_snapshot!(env.run(&["status", "-q"]), @"
+    sequences        none in service
     store            sqlite:[FOLDER]/ids.db
     protection       independent
     watermark store  sqlite:[FOLDER]/other.db
@@ -107,6 +110,78 @@ fn scylladb_needs_stopped_clients_for_a_node_change() {
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
 
     assert_contains!(env.run(&["status"]), "node change      stop the clients");
+}
+
+fn first_line(env: &TestEnv) -> String {
+    env.ok(&["status"]).lines().next().unwrap().to_owned()
+}
+
+#[test]
+fn the_first_line_names_the_stopped_sequences() {
+    for damage in [
+        "UPDATE counters SET value = 2 WHERE name = 'orders'",
+        "DELETE FROM counters WHERE name = 'orders'",
+        "DELETE FROM sequences WHERE name = 'orders'",
+        "DELETE FROM counters WHERE name = 'orders'; DELETE FROM sequences WHERE name = 'orders'",
+    ] {
+        let env = TestEnv::with_sequence(&["undamaged"]);
+        env.ok(&["alloc", "orders", "--create", "--count=5"]);
+        assert_eq!(first_line(&env), "sequences        2 in service, none stopped");
+
+        env.execute(damage);
+        assert_eq!(first_line(&env), "sequences        1 stopped: `orders`", "{damage}");
+        assert_contains!(
+            env.run(&["status", "--json", "--quiet"]),
+            r#""stopped":["orders"]"#,
+            "--- exit 0\n",
+            "1 sequence stopped; run `lseq recover`"
+        );
+    }
+}
+
+#[test]
+fn only_a_few_stopped_sequences_are_named() {
+    let env = TestEnv::embedded();
+    for name in ["a", "b", "c", "d"] {
+        env.ok(&["alloc", name, "--create", "--count=5"]);
+    }
+    env.execute("UPDATE counters SET value = 2");
+    assert_eq!(first_line(&env), "sequences        4 stopped, including `a`, `b`, `c`");
+}
+
+#[test]
+fn dropped_sequences_are_only_counted() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&["create", "old"]);
+    env.ok(&["drop", "old", "--yes"]);
+    assert_contains!(first_line(&env), "1 in service, none stopped; 1 dropped and not checked");
+}
+
+#[test]
+fn a_missing_watermark_directory_leaves_the_answer_unknown() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_DIR", "unmounted");
+    assert_contains!(first_line(&env), "unknown");
+    assert_contains!(env.ok(&["status", "--json"]), r#""unchecked":"#, "unmounted");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn unreadable_rows_leave_the_answer_unknown_and_the_protection_visible() {
+    let cluster = Cluster::with_tables().each(|node| {
+        node.settings(&SAFE);
+        node.refuse("FROM shop.counters LIMIT", DbError::Unauthorized, "no permission");
+    });
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(cluster.start());
+    let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
+
+    assert_contains!(
+        env.run(&["status", "--quiet"]),
+        "sequences        unknown",
+        "protection       off\n",
+        "warning: cannot check every sequence: ",
+        "no permission"
+    );
 }
 
 /// An alert whose sequence name is an unset variable must not pass.

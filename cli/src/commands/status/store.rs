@@ -1,4 +1,5 @@
-//! `lseq status` without a name: the store's protection, and what follows from it.
+//! `lseq status` without a name: whether sequences have stopped, the store's protection, and what
+//! follows from that protection.
 //!
 //! The descriptions summarize `docs/guarantee.md`, and must never promise more than that page.
 
@@ -9,16 +10,18 @@ use lamport_seq::store::cql::CqlStore;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::sequences::Sequences;
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::protection;
 use crate::report::on_the_same_store;
+use crate::{definition, protection};
 
 pub(super) fn run(context: &Context) -> anyhow::Result<()> {
     let connection = context.connect_existing()?;
     let status = StoreStatus::read(&connection)?;
     let shown = context.printer.answer(status.text(), &status.object());
+    status.sequences.warn(context, &connection);
 
     if status.crash == Effect::Unsafe {
         let message = "a crash can cause duplicate IDs until you choose a protection";
@@ -95,6 +98,7 @@ fn node_change(connection: &Connection, protection: Declaration) -> Option<&'sta
 }
 
 struct StoreStatus {
+    sequences: Sequences,
     location: String,
     protection: Declaration,
     /// `None` unless the protection requires a watermark store.
@@ -129,6 +133,7 @@ impl StoreStatus {
         };
 
         Ok(Self {
+            sequences: Sequences::read(connection),
             location: store.location().to_owned(),
             protection,
             watermark_store,
@@ -152,6 +157,7 @@ impl StoreStatus {
         let mut lines = Vec::new();
         let mut add = |label: &str, text: &str| lines.push(format!("{label:<17}{text}"));
 
+        add("sequences", &self.sequences.text());
         add("store", &self.location);
         add("protection", protection::name(self.protection));
         if let Some(location) = &self.watermark_store {
@@ -171,13 +177,14 @@ impl StoreStatus {
     }
 
     fn object(&self) -> Value {
-        json!({
+        let store = json!({
             "store": self.location,
             "protection": protection::name(self.protection),
             "allow_unsafe_keys": self.allows_unsafe_keys(),
             "watermark_store": self.watermark_store,
             "crash": self.crash.id(),
             "restore": self.restore().id(),
-        })
+        });
+        definition::merge([store, self.sequences.object()])
     }
 }

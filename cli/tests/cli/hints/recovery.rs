@@ -42,7 +42,9 @@ pub(super) fn both_files_lost(case: &Case) {
 
 /// The suggestion also recovers the sequence that the failed command did not name.
 pub(super) fn rolled_back_store(case: &Case) {
-    for command in [ALLOC, r#"lseq status -- "$NAME""#, "lseq list", "lseq doctor"] {
+    // Without a name, `lseq status` only warns.
+    let status = "! lseq status";
+    for command in [ALLOC, status, r#"lseq status -- "$NAME""#, "lseq list", "lseq doctor"] {
         let env = used("");
         succeed(&env, "lseq alloc other --create --count 5");
         env.execute("UPDATE counters SET value = 2");
