@@ -315,6 +315,7 @@ fn unrecorded_id_is_not_printed() {
     let (printed, errors) = env.run_limited(512, &[&["alloc", "orders"], &options[..]].concat());
     assert!(printed.len() > 2, "{printed:?}");
     assert_snapshot!(errors, @"
+    --- exit 3
     error: only [N] of 100000 IDs were issued
     caused by: the reserved IDs could not be recorded and are burned
     caused by: cannot write the history h.jsonl: File too large (os error 27)

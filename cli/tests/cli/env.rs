@@ -180,8 +180,8 @@ impl TestEnv {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Runs `lseq` under a file size limit to simulate a full disk. Returns the printed IDs and
-    /// standard error.
+    /// Runs `lseq` under a file size limit to simulate a full disk. Returns the printed IDs, and a
+    /// snapshot of the exit code and standard error.
     pub(crate) fn run_limited(&self, blocks: u32, arguments: &[&str]) -> (Vec<i64>, String) {
         let lseq = self.command(arguments);
         let mut limited = Command::new("/bin/sh");
@@ -189,9 +189,8 @@ impl TestEnv {
         limited.arg(lseq.get_program()).args(lseq.get_args());
         let output = self.isolate(limited).output().unwrap();
         let (issued, errors) = (ids(&output.stdout), String::from_utf8(output.stderr).unwrap());
-        assert_eq!(output.status.code(), Some(3), "{errors}");
         let errors = errors.replace(&format!("only {} of", issued.len()), "only [N] of");
-        (issued, self.filtered(&errors))
+        (issued, self.filtered(&format!("--- exit {}\n{errors}", output.status.code().unwrap())))
     }
 
     /// Replaces the test directory, tags, UUIDs and elapsed times with placeholders.

@@ -29,13 +29,21 @@ fn real_time_busy_store_exits_4_and_changes_nothing() {
 #[test]
 #[ignore = "real-time: depends on a short timeout"]
 fn real_time_unknown_outcome_exits_3() {
-    let env = TestEnv::with_sequence(&["orders"]);
-    // An open reader prevents WAL resets, so the WAL grows until it hits the size limit.
-    let _reader = env.execute("BEGIN; SELECT * FROM counters");
-    let options = ["--count", "40", "--block", "1", "--timeout", "2s"];
-    let (issued, errors) = env.run_limited(64, &[&["alloc", "orders"], &options[..]].concat());
+    let run = |timeout: String| {
+        let env = TestEnv::with_sequence(&["orders"]);
+        // An open reader prevents WAL resets, so the WAL grows until it hits the size limit.
+        let _reader = env.execute("BEGIN; SELECT * FROM counters");
+        let alloc = ["alloc", "orders", "--count", "40", "--block", "1", "--timeout", &timeout];
+        let (issued, errors) = env.run_limited(64, &alloc);
+        (env, issued, errors)
+    };
+    // The timeout must leave enough time to reach the limit.
+    let mut runs = growing_durations(2000).map(run);
+    let (env, issued, errors) = runs.find(|(.., errors)| errors.contains("disk I/O")).unwrap();
+
     assert!((1..40).contains(&issued.len()), "{issued:?}");
     assert_snapshot!(errors, @"
+    --- exit 3
     error: only [N] of 40 IDs were issued
     caused by: sqlite:[FOLDER]/ids.db: the outcome of the last write is unknown; any IDs it reserved are burned
     caused by: [FOLDER]/ids.db cannot be read or written while a transaction was being committed

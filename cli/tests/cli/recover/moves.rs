@@ -3,7 +3,7 @@
 use super::backups::{assert_continued, populated};
 use super::hosts::on;
 use super::rolled_back;
-use crate::env::TestEnv;
+use crate::env::{TestEnv, growing_durations};
 
 const MOVE: &str = "move --to sqlite:new.db --execute";
 
@@ -37,6 +37,14 @@ fn dry_run_changes_nothing_and_the_move_leaves_no_gap() {
     assert_moved(env);
 }
 
+/// Repeats a move until it has reached an injected failure. A move retries the failed write until
+/// its timeout, which must be short, but a slow machine can reach that timeout first.
+fn move_until_injected_failure(env: &TestEnv) {
+    let mut outputs = growing_durations(2000)
+        .map(|timeout| env.run(&on("a", &format!("{MOVE} --timeout {timeout}"))));
+    assert!(outputs.any(|output| output.contains("injected failure")), "no write has failed");
+}
+
 /// Makes a move fail once the rows of `store` have been written `allowed` times, and repeats it.
 fn fail_and_repeat(store: &str, allowed: u32) {
     let env = populated();
@@ -51,8 +59,7 @@ fn fail_and_repeat(store: &str, allowed: u32) {
     });
     let setup = "CREATE TABLE writes (n); INSERT INTO writes VALUES (0);";
     file.execute_batch(&format!("{setup}{}", triggers.concat())).unwrap();
-    let output = env.run(&on("a", &format!("{MOVE} --timeout 3s")));
-    assert!(output.contains("injected failure"), "{store} {allowed}: {output}");
+    move_until_injected_failure(&env);
     let status = env.run(&["status", "orders", "--store=sqlite:ids.db", "--json"]);
     assert!(
         status.contains(r#""retired":true"#)
@@ -150,7 +157,7 @@ fn real_time_partly_copied_sequence_cannot_be_revived_or_backed_up() {
     let trigger = "CREATE TRIGGER fail BEFORE INSERT ON counters WHEN NEW.name = 'tickets:acme'
         BEGIN SELECT RAISE(ABORT, 'injected failure'); END";
     target.execute_batch(trigger).unwrap();
-    assert!(env.run(&on("a", &format!("{MOVE} --timeout 2s"))).contains("injected failure"));
+    move_until_injected_failure(&env);
     target.execute_batch("DROP TRIGGER fail").unwrap();
     for store in ["ids.db", "new.db"] {
         for command in

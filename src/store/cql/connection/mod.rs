@@ -183,6 +183,8 @@ mod tests {
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
     /// For the tests that wait until the timeout.
     const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
+    /// DNS cannot express an empty label, so the resolver rejects this name without a query.
+    const UNKNOWN_HOST: &str = "no-such-host..invalid";
 
     /// Asserts that connecting fails, and returns the error with its causes and hint.
     async fn failure(hosts: &str) -> String {
@@ -233,8 +235,8 @@ mod tests {
 
     #[tokio::test]
     async fn reports_an_unknown_host() {
-        let message = failure("no-such-host.invalid:9142").await;
-        assert!(message.contains("unknown host: no-such-host.invalid"), "{message}");
+        let message = failure(&format!("{UNKNOWN_HOST}:9142")).await;
+        assert!(message.contains(&format!("unknown host: {UNKNOWN_HOST}")), "{message}");
     }
 
     #[tokio::test]
@@ -293,7 +295,7 @@ mod tests {
     #[cfg_attr(not(target_os = "linux"), ignore = "needs a bound port to refuse connections")]
     async fn tries_the_next_contact_point_after_an_unknown_host() {
         let closed = closed_port();
-        let hosts = format!("no-such-host.invalid,{}", closed.local_addr().unwrap());
+        let hosts = format!("{UNKNOWN_HOST},{}", closed.local_addr().unwrap());
         let message = failure(&hosts).await;
         assert!(message.contains("connection refused"), "{message}");
     }
