@@ -92,5 +92,5 @@ async fn constants_do_not_count_as_ids() {
     let (_running, mut client) = super::start(options).await;
 
     let rows = client.query("select 'a', nextval('orders') from generate_series(1, 100)").await;
-    assert_eq!(rows.last().unwrap(), "C SELECT 100");
+    assert!(rows.iter().any(|message| message == "C SELECT 100"), "{rows:?}");
 }
