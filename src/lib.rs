@@ -162,7 +162,7 @@ pub mod __private {
         };
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
-        pub use crate::client::in_service::{InService, list_in_service};
+        pub use crate::catalog::in_service::{InService, list_in_service};
         pub use crate::recovery::automatic::recover_if_declared;
         pub use crate::recovery::change::{Former, change_protection, check_change};
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};

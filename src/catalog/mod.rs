@@ -20,6 +20,7 @@ pub(crate) mod disk;
 pub(crate) mod dropping;
 mod explain;
 mod info;
+pub(crate) mod in_service;
 pub(crate) mod inventory;
 mod keys;
 mod leases;
@@ -192,13 +193,18 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
-        let compare = |Listed { name, row }| async move {
-            let Operation { protocol, deadline, .. } = self.operation(&name).await?;
-            let row = protocol.complete_listed(row, &mut Retry::until(deadline)).await?;
-            SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
-        };
         let rows = self.list_rows(after, limit).await?.into_iter();
-        try_join_limited(CONCURRENT_READS, rows.map(compare)).await
+        try_join_limited(CONCURRENT_READS, rows.map(|listed| self.compare(listed))).await
+    }
+
+    /// Compares a listed row with its watermarks.
+    async fn compare(
+        &self,
+        Listed { name, row }: Listed,
+    ) -> Result<Result<SequenceInfo, CorruptSequence>, Error> {
+        let Operation { protocol, deadline, .. } = self.operation(&name).await?;
+        let row = protocol.complete_listed(row, &mut Retry::until(deadline)).await?;
+        SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
     }
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.

@@ -1,7 +1,6 @@
 //! [`Client`], the entry point: a connection together with its settings and its background work.
 
 mod builder;
-pub(crate) mod in_service;
 
 use std::fmt;
 use std::sync::{Arc, Weak};

@@ -1,14 +1,10 @@
 //! Lists the sequences that have not been dropped, for the reports of the command and the server.
 
-use crate::catalog::{Catalog, CorruptSequence, Operation, SequenceInfo, inventory};
+use super::{CONCURRENT_READS, Catalog, CorruptSequence, SequenceInfo, inventory};
 use crate::error::Error;
-use crate::protocol::Retry;
 use crate::runtime::boxed;
 use crate::runtime::concurrent::try_join_limited;
-use crate::store::{Listed, Row};
-
-/// How many rows are compared with their watermarks at a time.
-const CONCURRENT_READS: usize = 32;
+use crate::store::Listed;
 
 /// The sequences of a store that have a row.
 #[derive(Debug, Default)]
@@ -35,7 +31,7 @@ pub async fn list_in_service(catalog: &Catalog, limit: usize) -> Result<InServic
         let (dropped, others): (Vec<_>, Vec<_>) = page.into_iter().partition(is_dropped);
         found.dropped += dropped.len() as u64;
 
-        let comparisons = others.into_iter().map(|listed| compare(catalog, listed));
+        let comparisons = others.into_iter().map(|listed| catalog.compare(listed));
         for compared in try_join_limited(CONCURRENT_READS, comparisons).await? {
             match compared {
                 // The listing has come from replicas that had missed the drop.
@@ -45,13 +41,4 @@ pub async fn list_in_service(catalog: &Catalog, limit: usize) -> Result<InServic
         }
     }
     Ok(found)
-}
-
-async fn compare(
-    catalog: &Catalog,
-    Listed { name, row }: Listed,
-) -> Result<Result<SequenceInfo, CorruptSequence>, Error> {
-    let Operation { protocol, deadline, .. } = catalog.operation(&name).await?;
-    let row = protocol.complete_listed(row, &mut Retry::until(deadline)).await?;
-    SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
 }
