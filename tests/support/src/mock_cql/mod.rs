@@ -6,6 +6,7 @@ mod node;
 mod server;
 
 use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -53,7 +54,7 @@ pub const FIRST_TRANSACTION_FAILURES: [(DbError, &str); 2] = [
     ),
 ];
 
-/// Nodes in one datacenter, each on its own loopback address.
+/// Nodes that each have their own loopback address. By default, they are all in datacenter `dc1`.
 #[must_use]
 pub struct Cluster<const N: usize = 3> {
     /// The nodes, which run Cassandra 5.0 unless changed.
@@ -128,6 +129,23 @@ impl<const N: usize> Cluster<N> {
         self
     }
 
+    /// Moves the nodes with these indexes to another datacenter.
+    pub fn in_datacenter(self, name: &str, indexes: Range<usize>) -> Self {
+        self.each(move |node| {
+            for index in indexes.clone() {
+                node.set_datacenter(host_id(index), name);
+            }
+        })
+    }
+
+    /// Makes the nodes with these indexes refuse connections.
+    pub fn stop(mut self, indexes: Range<usize>) -> Self {
+        for node in &mut self.nodes[indexes] {
+            node.is_stopped = true;
+        }
+        self
+    }
+
     /// Starts the nodes on the current runtime.
     pub async fn start(self) -> Running {
         let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -136,7 +154,8 @@ impl<const N: usize> Cluster<N> {
         let requests = Arc::<Mutex<Vec<_>>>::default();
         let preparations = Arc::<Mutex<Vec<_>>>::default();
         let mut servers = JoinSet::new();
-        for (index, node) in self.nodes.into_iter().enumerate() {
+        for (index, node) in self.nodes.into_iter().enumerate().filter(|(_, node)| !node.is_stopped)
+        {
             let requests = requests.clone();
             let preparations = preparations.clone();
             let handler = move |frame: &RequestFrame| {

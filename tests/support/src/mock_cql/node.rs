@@ -37,6 +37,8 @@ pub struct MockNode {
     refusals: Vec<Refusal>,
     /// Whether the node asks for a login.
     pub needs_login: bool,
+    /// Whether the node refuses connections.
+    pub(super) is_stopped: bool,
     /// If set, the node rejects every login with this message.
     login_error: Option<&'static str>,
     /// The response to an OPTIONS request.
@@ -64,6 +66,15 @@ impl MockNode {
     pub fn change(&mut self, table: &str, column: &'static str, cell: &[u8]) {
         for row in self.rows.get_mut(table).unwrap() {
             row.insert(column, cell.to_vec());
+        }
+    }
+
+    /// Sets the datacenter of a node, wherever this one lists it.
+    pub(super) fn set_datacenter(&mut self, host_id: Uuid, name: &str) {
+        let is_node =
+            |row: &&mut Row| row.get("host_id").is_some_and(|id| id == host_id.as_bytes());
+        for row in self.rows.values_mut().flatten().filter(is_node) {
+            row.insert("data_center", name.into());
         }
     }
 
