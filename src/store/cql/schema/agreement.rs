@@ -1,7 +1,8 @@
 //! Reads the schema from each node and waits for agreement (S9).
 //!
 //! A *view* is what one node reports: its schema version, and the *layout*, which describes the
-//! keyspace and its tables. The *scope* selects the tables to read.
+//! keyspace and its tables. The *scope* selects the tables to read. When a client starts, most
+//! nodes report only the IDs of those tables.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,12 +11,11 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::layout::{ExpectedTable, Keyspace, LEASES, Layout, SEQUENCE_TABLES, Table, all};
-use super::query::{QUERY_LABEL, Query};
+use super::query::{NODES_ASKED, QUERY_LABEL, Query, ranked_nodes};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::cql::connection::AGREEMENT_INTERVAL;
 use crate::store::cql::executor::Executor;
-use crate::store::cql::failure;
 use crate::store::cql::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -44,13 +44,30 @@ impl Scope {
         };
         expected.into_iter().map(|expected| expected.table).collect()
     }
+
+    /// Returns how many nodes are asked for their whole layout.
+    fn layouts(self) -> usize {
+        match self {
+            Self::Sequences | Self::Leases => NODES_ASKED,
+            Self::Tables | Self::Schema => usize::MAX,
+        }
+    }
 }
 
 /// One node's view of the schema.
 struct View {
     /// The schema version, read only for [`Scope::Schema`].
     version: Option<Uuid>,
-    layout: Layout,
+    table_ids: BTreeMap<String, Option<Uuid>>,
+    /// `None` if the node was asked only for the IDs.
+    layout: Option<Layout>,
+}
+
+impl View {
+    fn agrees_on_tables(&self, reference: &Self) -> bool {
+        self.table_ids == reference.table_ids
+            && (self.layout.is_none() || self.layout == reference.layout)
+    }
 }
 
 /// Returns the layout once all responding nodes agree on it.
@@ -76,14 +93,15 @@ pub(super) async fn await_agreement(
         max_responses = max_responses.max(views.len());
         let all_responded = views.len() == max_responses;
 
-        let Some(reference) = views.pop() else {
-            return Err(failure::deadline_passed(QUERY_LABEL));
-        };
+        let reference = views.remove(0);
         let tables_agree =
-            all_responded && views.iter().all(|view| view.layout == reference.layout);
+            all_responded && views.iter().all(|view| view.agrees_on_tables(&reference));
         let versions_agree = views.iter().all(|view| view.version == reference.version);
-        if tables_agree && versions_agree {
-            return Ok(reference.layout);
+        if let Some(layout) = reference.layout
+            && tables_agree
+            && versions_agree
+        {
+            return Ok(layout);
         }
 
         let disagreement = if tables_agree { versions_differ() } else { tables_differ() };
@@ -108,14 +126,13 @@ fn tables_differ() -> StoreError {
         .with_hint("retry when `nodetool describecluster` shows a single schema version")
 }
 
-/// Collects the views of all responding nodes.
+/// Collects the views of all responding nodes. Fails unless the first of them has a layout.
 async fn read_views(
     executor: &Arc<Executor>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Vec<View>, StoreError> {
-    let cluster = executor.session.get_cluster_state();
-    let nodes = cluster.get_nodes_info();
+    let nodes = ranked_nodes(executor);
 
     // Disconnected nodes are asked only if there are no others. Such a request fails at once, with
     // the reason why the node is disconnected.
@@ -123,7 +140,14 @@ async fn read_views(
     let mut requests = Vec::new();
     for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
         let query = Query::new(executor, deadline).on_node(node);
-        requests.push(read_view(query, scope, &executor.tables));
+        let needs_layout = requests.len() < scope.layouts();
+        requests.push(async move {
+            if needs_layout {
+                read_view(query, scope, &executor.tables).await
+            } else {
+                read_table_ids(query, scope, &executor.tables).await
+            }
+        });
     }
 
     let mut views = Vec::new();
@@ -135,7 +159,7 @@ async fn read_views(
             Err(error) => failure = error,
         }
     }
-    if views.is_empty() { Err(failure) } else { Ok(views) }
+    if views.first().is_some_and(|view| view.layout.is_some()) { Ok(views) } else { Err(failure) }
 }
 
 async fn read_view(query: Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
@@ -146,7 +170,23 @@ async fn read_view(query: Query, scope: Scope, tables: &Tables) -> Result<View, 
             query.rows::<(Uuid,)>(local).await?.first().map(|(version,)| *version)
         }
     };
-    Ok(View { version, layout: read_layout(&query, scope, tables).await? })
+    let layout = read_layout(&query, scope, tables).await?;
+    let table_ids = layout.tables.iter().map(|(name, table)| (name.clone(), table.id)).collect();
+    Ok(View { version, table_ids, layout: Some(layout) })
+}
+
+async fn read_table_ids(query: Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
+    let filter = table_filter(scope, tables);
+    let cql = format!("SELECT table_name, id FROM system_schema.tables {filter}");
+    let rows: Vec<(String, Option<Uuid>)> = query.rows(&cql).await?;
+    Ok(View { version: None, table_ids: rows.into_iter().collect(), layout: None })
+}
+
+/// Returns the `WHERE` clause that selects the tables in `scope`.
+fn table_filter(scope: Scope, tables: &Tables) -> String {
+    let names: Vec<_> =
+        scope.tables().into_iter().map(|table| format!("'{}'", tables.name(table))).collect();
+    format!("WHERE keyspace_name = '{}' AND table_name IN ({})", tables.keyspace, names.join(", "))
 }
 
 /// Reads the keyspace and the tables in `scope` from the system tables.
@@ -175,12 +215,7 @@ async fn read_tables(
     type TableRow = (String, Option<Uuid>, Option<i32>, Option<Vec<String>>);
     type ColumnRow = (String, String, String, String);
 
-    let keyspace = &tables.keyspace;
-    let names: Vec<_> =
-        scope.tables().into_iter().map(|table| format!("'{}'", tables.name(table))).collect();
-    let names = names.join(", ");
-    let filter = format!("WHERE keyspace_name = '{keyspace}' AND table_name IN ({names})");
-
+    let filter = table_filter(scope, tables);
     let mut found = BTreeMap::new();
     let cql = format!(
         "SELECT table_name, id, default_time_to_live, flags FROM system_schema.tables {filter}"

@@ -24,6 +24,10 @@ use crate::store::{StoreError, StoreErrorKind};
 /// The operation name used in errors.
 pub(super) const QUERY_LABEL: &str = "querying a node";
 
+/// How many nodes get a request that any of them can answer, so that one that stalls causes no
+/// delay (S13).
+pub(super) const NODES_ASKED: usize = 2;
+
 /// A query sent to a specific node or to any node.
 pub(in crate::store::cql) struct Query {
     executor: Arc<Executor>,
@@ -120,8 +124,15 @@ impl Query {
     }
 }
 
-/// Sends a request to every node and returns the first success or the last failure, so that a
-/// stalled node causes no delay (S13).
+/// Returns the nodes that the session uses, beginning with those most likely to respond.
+pub(super) fn ranked_nodes(executor: &Executor) -> Vec<Arc<Node>> {
+    let mut nodes = executor.session.get_cluster_state().get_nodes_info().to_vec();
+    nodes.retain(|node| node.is_enabled());
+    nodes.sort_by_cached_key(|node| executor.suspects.rank(node));
+    nodes
+}
+
+/// Sends a request to [`NODES_ASKED`] nodes, and returns the first success or the last failure.
 pub(in crate::store::cql) async fn first_response<T, F>(
     executor: &Arc<Executor>,
     deadline: Instant,
@@ -130,8 +141,9 @@ pub(in crate::store::cql) async fn first_response<T, F>(
 where
     F: Future<Output = Result<T, StoreError>>,
 {
-    let cluster = executor.session.get_cluster_state();
-    first_response_of(cluster.get_nodes_info(), executor, deadline, request).await
+    let mut nodes = ranked_nodes(executor);
+    nodes.truncate(NODES_ASKED);
+    first_response_of(&nodes, executor, deadline, request).await
 }
 
 /// Like [`first_response`], but asks only these nodes.
