@@ -21,7 +21,7 @@ pub enum Suggestion<'a> {
     Refill,
     AddIndependentStore,
     AllowUnsafeKeys,
-    // Holds the number of nodes in each datacenter.
+    // Holds the number of usable nodes in each datacenter.
     CreateKeyspace(&'a BTreeMap<String, u32>),
     Adopt,
 
@@ -205,7 +205,8 @@ fn replication(nodes: &BTreeMap<String, u32>) -> String {
         return format!("--rf {most}");
     }
 
-    let each: Vec<_> = nodes.keys().zip(replicas).map(|(name, n)| format!("{name}={n}")).collect();
+    let used = nodes.keys().zip(replicas).filter(|(_, count)| *count > 0);
+    let each: Vec<_> = used.map(|(name, count)| format!("{name}={count}")).collect();
     format!("--replication {}", shell_word(&each.join(",")))
 }
 
@@ -270,5 +271,6 @@ mod tests {
         assert_eq!(of(1, 1), "--rf 1");
         assert_eq!(of(3, 5), "--rf 3");
         assert_eq!(of(5, 2), "--replication east=3,west=2");
+        assert_eq!(of(5, 0), "--replication east=3");
     }
 }

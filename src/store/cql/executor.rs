@@ -13,6 +13,7 @@ use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use scylla::serialize::row::SerializeRow;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, Statement};
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -49,6 +50,8 @@ pub(super) struct Executor {
     pub(super) is_identified: AtomicBool,
     /// The product, once it has been identified and accepted.
     pub(super) product: Mutex<Option<Product>>,
+    /// Set once a poll has tried to connect to the nodes that the session had left out.
+    pub(super) remaining_connected: OnceCell<()>,
 }
 
 impl Executor {
@@ -70,6 +73,7 @@ impl Executor {
             counters_id: Mutex::default(),
             is_identified: AtomicBool::new(false),
             product: Mutex::default(),
+            remaining_connected: OnceCell::new(),
         }
     }
 

@@ -38,6 +38,7 @@ use scylla::client::session::Session;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use self::connection::datacenters::connect_remaining;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
 use self::executor::Executor;
@@ -116,7 +117,7 @@ impl CqlStore {
             |source| Error::from_read_error(options.location().into(), started.elapsed(), source);
         identify::check_hosts(&options).map_err(failed)?;
 
-        let session = Arc::new(connection::session(&options).await?);
+        let session = connection::session_for_keyspace(&options).await?;
         let tables = Tables::new(options.keyspace.clone(), options.prefix.clone());
         let liveness = Liveness::of_current_runtime();
         let executor = Arc::new(Executor::new(session, liveness, tables, options.request_timeout));
@@ -233,6 +234,26 @@ impl CqlStore {
         let found = self.select_whole_row(action, name, Lease::is_partial, deadline).await?;
         let Some(lease) = found else { return Ok(None) };
         lease.row().map_err(|problem| corrupt(name, &problem))
+    }
+
+    /// Asks the nodes that can hold a row for their status (S24).
+    ///
+    /// A new session may have left out some of them, because the replication has changed since, or
+    /// because any node counts while the placement of rows is unknown.
+    async fn poll_nodes(&self, previous: &Nodes, deadline: Instant) -> Nodes {
+        let Executor { session, remaining_connected, .. } = &*self.executor;
+        let cluster = session.get_cluster_state();
+        let nodes = self.read_nodes(previous, deadline).await;
+
+        let mut left_out = cluster.get_nodes_info().iter().filter(|node| !node.is_enabled());
+        let lacks_holder = left_out.any(|node| nodes.all.contains_key(&node.host_id));
+        // One attempt is enough, because an application's session may never accept those nodes.
+        if !lacks_holder || remaining_connected.initialized() {
+            return nodes;
+        }
+
+        remaining_connected.get_or_init(|| connect_remaining(session, deadline)).await;
+        self.read_nodes(previous, deadline).await
     }
 
     /// Builds a store without connection options, deriving its location from the session's nodes.
@@ -411,7 +432,7 @@ impl Store for CqlStore {
     }
 
     fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
-        Some(Box::pin(self.read_nodes(previous, deadline)))
+        Some(Box::pin(self.poll_nodes(previous, deadline)))
     }
 
     fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {

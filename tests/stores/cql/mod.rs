@@ -1,6 +1,7 @@
 //! Tests the CQL store against a mock cluster.
 
 mod connection;
+mod datacenters;
 mod metadata;
 mod preparation;
 mod replicas;
@@ -95,15 +96,31 @@ async fn s13_unbounded_timeout_is_rejected() {
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s9_mismatched_table_ids_are_rejected() {
-    let mut cluster = Cluster::with_tables();
-    cluster.nodes[1].change("system_schema.tables", "id", Uuid::from_u128(99).as_bytes());
-    let running = cluster.start().await;
+    const NODES: usize = 8;
+    for odd in 0..NODES {
+        let mut cluster = Cluster::<NODES>::with_tokens(1);
+        cluster.nodes[odd].change("system_schema.tables", "id", Uuid::from_u128(99).as_bytes());
+        let running = cluster.start().await;
+        let store = running.connect().await.unwrap();
+        let error = with_frozen_clock(async { store.check(Instant::now() + ONE_ATTEMPT).await })
+            .await
+            .unwrap_err();
+        assert_eq!(error.kind(), StoreErrorKind::NotApplied);
+        assert!(error.to_string().contains("not agreed on the tables"), "{error}");
+    }
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s9_most_nodes_are_asked_only_for_their_table_ids() {
+    const NODES: usize = 8;
+    let running = Cluster::<NODES>::with_tokens(1).start().await;
     let store = running.connect().await.unwrap();
-    let error = with_frozen_clock(async { store.check(Instant::now() + ONE_ATTEMPT).await })
-        .await
-        .unwrap_err();
-    assert_eq!(error.kind(), StoreErrorKind::NotApplied);
-    assert!(error.to_string().contains("not agreed on the tables"), "{error}");
+    store.check(within(60_000)).await.unwrap();
+
+    assert_eq!(running.requests("SELECT table_name, id").len(), NODES);
+    assert_eq!(running.requests("FROM system_schema.columns").len(), 2);
+    assert!(running.requests("SELECT * FROM system.local").len() <= 2);
 }
 
 async fn warnings(change: impl Fn(&mut MockNode)) -> Vec<String> {

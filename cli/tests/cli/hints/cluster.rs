@@ -35,6 +35,20 @@ pub(super) fn too_many_replicas(case: &Case) {
     }
 }
 
+pub(super) fn unreachable_datacenter(case: &Case) {
+    with_mock(Cluster::new().in_datacenter("dc2", 1..3).stop(1..3), |env| {
+        let usable = [("dc1".to_owned(), 1), ("dc2".to_owned(), 0)].into();
+        let create = Suggestion::CreateKeyspace(&usable);
+        let created = case.follow(env, &fail(env, "lseq list"), create, &[]);
+        assert_contains!(created, "created keyspace");
+
+        let refusal = fail(env, "lseq init --rf 1");
+        assert_contains!(refusal, "datacenter dc2", "nothing was changed");
+        let option = refusal.split('`').find(|text| text.starts_with("--replication")).unwrap();
+        assert_contains!(succeed(env, &format!("lseq init {option}")), "created keyspace");
+    });
+}
+
 pub(super) fn initialized_cluster(case: &Case) {
     let mut message = String::new();
     with_mock(Cluster::new(), |env| message = succeed(env, "lseq init --rf 3"));

@@ -41,6 +41,7 @@ cases! {
     Init => sequences::missing_file,
         #[ignore = "sources: needs PostgreSQL"] recovery::sources_missing_watermark_table;
     CreateKeyspace => cluster::too_many_replicas,
+        cluster::unreachable_datacenter,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
     Protect => #[ignore = "crashes: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
     Refill => recovery::both_files_lost;

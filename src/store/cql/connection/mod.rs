@@ -2,6 +2,7 @@
 
 mod auth;
 mod contact_points;
+pub(super) mod datacenters;
 pub(super) mod host;
 pub(super) mod options;
 mod probe;
@@ -24,10 +25,11 @@ use scylla::client::session_builder::SessionBuilder;
 use tokio::time::Instant;
 
 use self::contact_points::ContactPoints;
+use self::datacenters::{DatacenterFilter, WaitFor};
 use self::options::CqlOptions;
 use self::probe::{Prober, TCP_HANDSHAKE};
 use self::reason::Reason;
-use self::translator::Translator;
+use self::translator::{AddressMap, Translator};
 use self::transport::Transport;
 use crate::error::{Error, invalid};
 use crate::store::{StoreError, StoreErrorKind};
@@ -43,14 +45,26 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Connects within the configured connect timeout.
+/// Connects to every datacenter.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
+    open(options, WaitFor::All).await
+}
+
+/// Connects without waiting for the datacenters that hold no replicas.
+pub(super) async fn session_for_keyspace(options: &CqlOptions) -> Result<Arc<Session>, Error> {
+    let session = Arc::new(open(options, WaitFor::Replicas).await?);
+    datacenters::connect_remaining_later(&session);
+    Ok(session)
+}
+
+/// Connects within the configured connect timeout.
+async fn open(options: &CqlOptions, wait_for: WaitFor) -> Result<Session, Error> {
     options.check()?;
     let started = Instant::now();
     let transport = Transport::new(options)?;
     let builder = auth::configure(builder(options), options).await?;
 
-    let connecting = Box::pin(connect(builder, options, transport));
+    let connecting = Box::pin(connect(builder, options, transport, wait_for));
     let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
         Ok(Ok(session)) => return Ok(session),
@@ -99,6 +113,7 @@ async fn connect(
     builder: SessionBuilder,
     options: &CqlOptions,
     transport: Transport,
+    wait_for: WaitFor,
 ) -> Result<Session, Reason> {
     // The driver tries one contact point after the other, and then waits for every node. Each phase
     // gets only a share of the timeout, so that one stalled node cannot use all of it.
@@ -116,12 +131,16 @@ async fn connect(
 
     // With several hosts, it is unknown which of them the driver has read its metadata from.
     let contact_point = prober.first_responder().filter(|_| options.hosts.len() == 1);
-    let translator = Arc::new(Translator::new(options, prober, contacts.probes));
+    let usable = contacts.probes.iter().filter(|(_, probe)| probe.is_ok());
+    let usable = usable.map(|(address, _)| *address).collect();
+    let filter = Arc::new(DatacenterFilter::new(wait_for, AddressMap::of(options), usable));
+    let translator = Arc::new(Translator::new(options, prober, contacts.probes, filter.clone()));
     let builder = transport
         .configure(builder)
         .known_nodes(contacts.selected)
         .hostname_resolution_timeout(Some(phase_timeout))
         .connection_timeout(tcp_timeout.min(phase_timeout))
+        .host_filter(filter.clone())
         .address_translator(translator.clone());
     let mut session = builder.build().await;
 
@@ -129,6 +148,12 @@ async fn connect(
     // session waits for the connections to the right address.
     if let (Ok(first), Some(contact_point)) = (&session, contact_point)
         && translator.redirect_only_node(&first.get_cluster_state(), contact_point)
+    {
+        session = builder.build().await;
+    }
+    // If the replicas cannot be added, start over with all datacenters.
+    if let Ok(first) = &session
+        && !filter.add_replicas(first, &options.keyspace).await
     {
         session = builder.build().await;
     }

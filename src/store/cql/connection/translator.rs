@@ -12,6 +12,7 @@ use scylla::policies::address_translator::{AddressTranslator, UntranslatedPeer};
 use uuid::Uuid;
 
 use super::contact_points::Probes;
+use super::datacenters::DatacenterFilter;
 use super::options::CqlOptions;
 use super::probe::Prober;
 use super::reason::STALLED_NODE_HINT;
@@ -24,6 +25,7 @@ pub(super) struct Translator {
     map: AddressMap,
     prober: Prober,
     contact_points: Probes,
+    datacenters: Arc<DatacenterFilter>,
     attempted: Mutex<HashSet<Uuid>>,
     redirected: OnceLock<Redirect>,
     /// The stalls that have yet to be logged, or `None` once they are logged as they occur.
@@ -31,12 +33,17 @@ pub(super) struct Translator {
 }
 
 impl Translator {
-    pub(super) fn new(options: &CqlOptions, prober: Prober, contact_points: Probes) -> Self {
-        let map = AddressMap(options.addresses.clone());
+    pub(super) fn new(
+        options: &CqlOptions,
+        prober: Prober,
+        contact_points: Probes,
+        datacenters: Arc<DatacenterFilter>,
+    ) -> Self {
         Self {
-            map,
+            map: AddressMap::of(options),
             prober,
             contact_points,
+            datacenters,
             attempted: Mutex::default(),
             redirected: OnceLock::new(),
             unlogged: Mutex::new(Some(Vec::new())),
@@ -107,7 +114,9 @@ impl AddressTranslator for Translator {
         let Err(stall) = outcome else { return Ok(address) };
 
         let message = format!("{address}: {stall}");
-        self.report_stall(message.clone());
+        if self.datacenters.needs(peer.datacenter()) {
+            self.report_stall(message.clone());
+        }
         Err(TranslationError::IoError(Arc::new(io::Error::new(io::ErrorKind::TimedOut, message))))
     }
 }
@@ -128,13 +137,17 @@ impl Redirect {
 }
 
 /// Addresses of nodes behind forwarded ports. Other nodes are reached at their own address.
-struct AddressMap(HashMap<SocketAddr, SocketAddr>);
+pub(super) struct AddressMap(HashMap<SocketAddr, SocketAddr>);
 
 impl AddressMap {
+    pub(super) fn of(options: &CqlOptions) -> Self {
+        Self(options.addresses.clone())
+    }
+
     /// The driver assumes that every node uses the contact point's port, which is wrong with port
     /// forwarding. A node whose IP address has exactly one entry is therefore matched regardless of
     /// port.
-    fn public(&self, private: SocketAddr) -> SocketAddr {
+    pub(super) fn public(&self, private: SocketAddr) -> SocketAddr {
         if let Some(public) = self.0.get(&private) {
             return *public;
         }

@@ -12,6 +12,7 @@ use scylla::client::session::Session;
 use super::accord::require_paxos;
 use super::agreement::{Scope, await_agreement};
 use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
+use super::reachability::unreachable_datacenters;
 use crate::error::Suggestion;
 use crate::runtime::concurrent::try_join_all;
 use crate::runtime::lock;
@@ -110,6 +111,8 @@ pub fn missing_keyspace_hint(session: &Session) -> String {
     for datacenter in cluster.get_nodes_info().iter().filter_map(|node| node.datacenter.clone()) {
         *nodes.entry(datacenter).or_insert(0) += 1;
     }
+    nodes.extend(unreachable_datacenters(session).into_iter().map(|name| (name, 0)));
+
     let create = Suggestion::CreateKeyspace(&nodes);
     format!("check the keyspace in the store URL. If it is new, create it with {create}")
 }

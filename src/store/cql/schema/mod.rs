@@ -9,11 +9,12 @@ pub(super) mod check;
 mod ddl;
 mod layout;
 pub(super) mod query;
+mod reachability;
 mod retry;
 mod tablets;
 mod warnings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use self::layout::{COUNTERS, Layout, META, TableStatus, all};
 use self::query::Query;
 use self::retry::retry;
 use super::CqlStore;
+use super::connection::datacenters::connect_remaining;
 use super::list::list;
 use super::rows::Counter;
 use super::statements::Action;
@@ -62,6 +64,8 @@ pub struct Schema {
     store: CqlStore,
     server: Server,
     datacenters: BTreeMap<String, u32>,
+    /// The datacenters in which no node is connected.
+    unreachable: BTreeSet<String>,
     without_tablets: bool,
     layout: Arc<Layout>,
     format: Option<String>,
@@ -162,6 +166,7 @@ impl Schema {
         Ok(Self {
             store: store.clone(),
             datacenters,
+            unreachable: reachability::unreachable_datacenters(&executor.session),
             without_tablets,
             settings: settings.into(),
             server,
@@ -185,7 +190,8 @@ impl Schema {
     /// # Errors
     ///
     /// - [`Error::InvalidOption`]: `replication` is missing or does not fit the cluster.
-    /// - [`Error::Refused`]: an existing table is invalid, or needs adoption and `adopt` is false.
+    /// - [`Error::Refused`]: an existing table is invalid, or needs adoption and `adopt` is false,
+    ///   or a new keyspace would have replicas in a datacenter that cannot be reached.
     pub fn plan(
         &self,
         replication: Option<&Replication>,
@@ -224,6 +230,8 @@ impl Schema {
                 ));
             }
         } else {
+            reachability::require_reachable(replication, &self.datacenters, &self.unreachable)
+                .map_err(|error| self.store.error(error, Instant::now()))?;
             let replicas = self.replicas(replication)?;
             plan.warnings = warnings::for_replicas(&replicas, "use `--rf 3`");
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
@@ -427,6 +435,8 @@ impl Schema {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let executor = &self.store.executor;
+        // S9: the datacenters without replicas have to agree too.
+        connect_remaining(&executor.session, deadline).await;
         let layout = await_agreement(executor, Scope::Schema, deadline).await?;
 
         // `ALTER TABLE ... ADD` fails if the columns exist.

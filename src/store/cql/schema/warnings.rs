@@ -34,7 +34,8 @@ pub(super) async fn settings(
     }
 
     let mut requests = Vec::new();
-    for node in executor.session.get_cluster_state().get_nodes_info() {
+    let cluster = executor.session.get_cluster_state();
+    for node in cluster.get_nodes_info().iter().filter(|node| node.is_enabled()) {
         let name = CqlStore::name_of(node);
         let query = Query::new(executor, deadline).on_node(node);
         requests.push(async move { (name, settings_of(&query).await) });

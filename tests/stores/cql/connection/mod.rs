@@ -46,12 +46,12 @@ impl Network {
     }
 }
 
-fn connected_nodes(store: &CqlStore) -> usize {
+pub(super) fn connected_nodes(store: &CqlStore) -> usize {
     let state = store.session().get_cluster_state();
     state.get_nodes_info().iter().filter(|node| node.is_connected()).count()
 }
 
-async fn wait_until(what: &str, condition: impl Fn() -> bool) {
+pub(super) async fn wait_until(what: &str, condition: impl Fn() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !condition() {
         assert!(Instant::now() < deadline, "timed out waiting until {what}");
