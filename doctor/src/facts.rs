@@ -62,6 +62,8 @@ pub(crate) struct Facts {
     pub(crate) reservation_failure: ReadResult<Option<String>>,
     /// The watermark directories, and the space on their volumes.
     pub(crate) volumes: Vec<(WatermarkOrigin, ReadResult<Space>)>,
+    /// Why this user may not write a watermark directory that clients require.
+    pub(crate) unwritable_directory: Option<Unreadable>,
     pub(crate) scans: Vec<ColumnScan>,
     pub(crate) unscanned: Vec<UnscannedColumn>,
     /// The IDs that clients reserve per day, for the sequences that may run out within a year.
@@ -87,6 +89,7 @@ impl Facts {
             losses: None,
             reservation_failure: Ok(None),
             volumes: Vec::new(),
+            unwritable_directory: None,
             scans: Vec::new(),
             unscanned: Vec::new(),
             daily_use: BTreeMap::new(),
@@ -214,6 +217,7 @@ pub(crate) struct Creation {
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     pub(crate) product: Product,
+    /// All nodes, except the unreachable ones in datacenters without replicas.
     pub(crate) nodes: Vec<Node>,
     pub(crate) keyspace: Keyspace,
     /// The total replication factor of `system_auth`, if that keyspace exists.
@@ -311,6 +315,13 @@ pub(crate) struct Keyspace {
 impl Keyspace {
     pub(crate) fn has_tablets(&self) -> bool {
         self.distribution == Distribution::Tablets
+    }
+
+    /// Returns whether the nodes of `datacenter` may hold replicas.
+    pub(crate) fn may_use(&self, datacenter: &str) -> bool {
+        let is_unknown = self.replicas.is_empty() || self.unknown_replicas.is_some();
+        let has_replicas = self.replicas.get(datacenter).is_some_and(|replicas| *replicas > 0);
+        self.is_simple || is_unknown || datacenter.is_empty() || has_replicas
     }
 
     /// Returns the replication factor summed over all datacenters.

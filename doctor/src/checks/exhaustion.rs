@@ -1,7 +1,8 @@
 //! Forecasts when a sequence runs out of IDs.
 //!
-//! A row shows only how far the sequence has moved, which includes jumps such as an advance. That
-//! gives the worst case. If it is less than a year, the reservation records show the real use.
+//! A row shows only how far the sequence has moved, which includes jumps such as an advance. The
+//! worst case is that clients have used all of those IDs recently. If that leaves less than a year,
+//! the reservation records show the real use.
 
 use std::time::Duration;
 
@@ -17,6 +18,8 @@ use crate::finding::{Draft, Fix};
 use crate::format::format_duration;
 
 const DAY: f64 = 86_400.0;
+/// The forecast rests on the use in this many days, for which records are kept by default.
+pub(crate) const RECENT_DAYS: u32 = 90;
 /// Exhaustion within this many days is an outage; within a year, it is advice.
 const OUTAGE_DAYS: f64 = 90.0;
 const ADVICE_DAYS: f64 = 365.0;
@@ -37,18 +40,27 @@ pub(crate) fn may_run_out(facts: &Facts, name: &SequenceName, row: &Row) -> bool
     !row.retired && !row.is_per_key() && worst_case_days(facts, name, row) < ADVICE_DAYS
 }
 
-/// Estimates the days until exhaustion if clients have used every ID that the row has passed.
-#[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
+/// Estimates the days until exhaustion if clients have recently used every ID that the row has
+/// passed. The use of an old sequence may have grown far beyond its lifetime average.
 fn worst_case_days(facts: &Facts, name: &SequenceName, row: &Row) -> f64 {
-    let definition = row.definition();
-    let passed = definition.capacity().saturating_sub(definition.remaining(row.timestamp.value));
+    days_left_at_average(row, age_days(facts, name).min(RECENT_DAYS.into()))
+}
 
+#[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
+fn age_days(facts: &Facts, name: &SequenceName) -> f64 {
     // A sequence without a creation time may be new.
     let created_us = facts.created_us(name);
     let age_us = if created_us == 0 { 0 } else { facts.now_us - created_us };
     // Average over at least a day: a new sequence's first blocks say little about its rate.
-    let age_days = (age_us as f64 / 1e6 / DAY).max(1.0);
-    days_left(row, passed as f64 / age_days)
+    (age_us as f64 / 1e6 / DAY).max(1.0)
+}
+
+/// Returns the days until exhaustion, if the row has taken `period_days` to reach its value.
+#[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
+fn days_left_at_average(row: &Row, period_days: f64) -> f64 {
+    let definition = row.definition();
+    let passed = definition.capacity().saturating_sub(definition.remaining(row.timestamp.value));
+    days_left(row, passed as f64 / period_days)
 }
 
 /// Returns the days until exhaustion, which are infinite for an idle sequence.
@@ -73,7 +85,7 @@ fn nearly_exhausted(facts: &Facts, name: &SequenceName, row: &Row) -> Option<Dra
     let days = match daily_use {
         Some(Ok(ids_per_day)) => Some(days_left(row, *ids_per_day).max(worst_case)),
         _ if facts.created_us(name) == 0 => None,
-        _ => Some(worst_case),
+        _ => Some(days_left_at_average(row, age_days(facts, name))),
     };
     if let Some(days) = days.filter(|days| *days < ADVICE_DAYS) {
         let problem =
@@ -94,12 +106,19 @@ fn nearly_exhausted(facts: &Facts, name: &SequenceName, row: &Row) -> Option<Dra
         return Some(report(problem).advice());
     }
 
-    (days.is_none() && worst_case < ADVICE_DAYS).then(|| {
-        Draft::unreadable(&Unreadable::new(format!(
-            "the creation time of {shown} is unknown, so its rate cannot be estimated; \
-             {remaining} IDs are left"
-        )))
-    })
+    let cause = match daily_use {
+        _ if days.is_none() && worst_case < ADVICE_DAYS => Unreadable::new(format!(
+            "the creation time of {shown} is unknown, so its rate cannot be estimated"
+        )),
+        // The lifetime average has raised no alarm, but would hide a recent growth.
+        Some(Err(Unreadable { reason, grant })) => Unreadable {
+            reason: format!("{reason}, so the recent use of {shown} is unknown"),
+            grant: grant.clone(),
+        },
+        _ => return None,
+    };
+    let reason = format!("{}; {remaining} IDs are left", cause.reason);
+    Some(Draft::unreadable(&Unreadable { reason, ..cause }))
 }
 
 /// Returns the fix for a sequence that needs more IDs.

@@ -121,15 +121,26 @@ pub(super) fn moved(facts: &Facts) -> CheckResult {
 
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
     let losses = applicable(facts.losses.as_ref())?;
+    let unwritable = unwritable_directory(facts);
     if let Ok(Some(problem)) = &facts.reservation_failure {
         let fix =
             Fix::manual("remove that cause, and do not restart servers that have buffered IDs");
         let others = losses.iter().flat_map(|losses| &losses.unavailable).map(describe_location);
-        return Ok(others.chain([Draft::new(problem.clone(), fix)]).collect());
+        return Ok(others.chain(unwritable).chain([Draft::new(problem.clone(), fix)]).collect());
     }
     let found = losses.as_ref()?.unavailable.iter().map(describe_location);
     let untested = facts.reservation_failure.as_ref().err().map(Draft::unreadable);
-    Ok(found.chain(untested).chain(missing_watermark_grants(facts)).collect())
+    Ok(found.chain(unwritable).chain(untested).chain(missing_watermark_grants(facts)).collect())
+}
+
+/// Reports a required directory that this user may not write.
+fn unwritable_directory(facts: &Facts) -> Option<Draft> {
+    let cause = facts.unwritable_directory.as_ref()?;
+    let fix = Fix::manual(
+        "give this user write access to the directory, on a writable volume; if clients run as \
+         another user, repeat the check as that user",
+    );
+    Some(Draft::new(format!("allocation fails: {}", cause.reason), fix))
 }
 
 fn describe_location(location: &UnavailableLocation) -> Draft {

@@ -10,12 +10,10 @@ use lamport_seq::{Definition, SequenceName, StoreHandle};
 use super::evidence::unreadable_source;
 use super::sequences::PAGE_SIZE;
 use super::{Options, any_node, is_transient};
-use crate::checks::exhaustion::may_run_out;
+use crate::checks::exhaustion::{RECENT_DAYS, may_run_out};
 use crate::facts::{Facts, ReadResult, Unreadable};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// Records are kept this long by default.
-const MAX_DAYS: u32 = 90;
 /// A busy sequence is judged by this many of its latest records.
 const MAX_RECORDS: usize = 100_000;
 /// A write this soon after the creation record may be the one that created the row.
@@ -67,7 +65,7 @@ async fn read_tally(
     let today = u32::try_from(now.as_secs() / DAY.as_secs()).unwrap_or(u32::MAX);
     let first_day = any_node(options, |deadline| records.first_day(name, deadline)).await?;
     // A client's clock may be ahead.
-    let days = first_day.max(today.saturating_sub(MAX_DAYS))..=today.saturating_add(1);
+    let days = first_day.max(today.saturating_sub(RECENT_DAYS))..=today.saturating_add(1);
 
     let is_rising = definition.increment_by() < 0;
     let step = if is_rising { 1 } else { -1 };
@@ -127,7 +125,7 @@ impl Tally {
     /// has no write time, but is written in one transaction with its record.
     fn lacks_clients(&self, row: &Row, created: Duration, now: Duration) -> bool {
         let written = row.written.and_then(|written| written.value_us).map(unix_time);
-        let recorded_since = now.saturating_sub(DAY * MAX_DAYS).max(created + CREATION_TIME);
+        let recorded_since = now.saturating_sub(DAY * RECENT_DAYS).max(created + CREATION_TIME);
         let should_have_record = written.is_some_and(|written| written > recorded_since);
         should_have_record && self.since.is_none() && self.furthest != Some(row.timestamp.value)
     }

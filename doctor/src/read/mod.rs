@@ -1,5 +1,6 @@
 //! Gathers the input of the checks. A failed read does not abort the other reads.
 
+mod batch;
 mod daily_use;
 mod data;
 mod evidence;
@@ -102,7 +103,8 @@ impl Options {
 }
 
 /// Runs all applicable checks on a store, without writing to it. If it has declared a watermark
-/// store, one heartbeat is written there, to test whether a reservation would succeed.
+/// store, one heartbeat is written there, to test whether a reservation would succeed. A configured
+/// watermark directory is tested with a temporary file.
 ///
 /// For stores other than Cassandra, ScyllaDB and SQLite, only the rows and their evidence are
 /// checked. On a cluster, the call takes half a second plus query time. If a replica appears to
@@ -173,6 +175,7 @@ pub async fn examine_configured(
 
     facts.daily_use = daily_use::read(store, &facts, options).await;
     facts.volumes = volumes::read(store, options).await;
+    facts.unwritable_directory = volumes::unwritable(store, options).await;
     facts.auto_recover = options.auto_recover;
     facts.has_independent_store =
         store.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent);
@@ -227,7 +230,15 @@ async fn identify(store: &CqlStore, options: Options) -> Result<Server, Error> {
     server.map_err(|error| keyspace::failed(store, error, options))
 }
 
-fn cluster(store: &CqlStore, product: Product, nodes: Vec<Node>, keyspace: Keyspace) -> Cluster {
+fn cluster(
+    store: &CqlStore,
+    product: Product,
+    mut nodes: Vec<Node>,
+    keyspace: Keyspace,
+) -> Cluster {
+    // Clients do not need these nodes, which a firewall may hide on purpose.
+    nodes.retain(|node| node.is_connected || keyspace.may_use(&node.datacenter));
+
     Cluster {
         product,
         nodes,
@@ -253,16 +264,15 @@ struct Counters {
 #[boxed]
 async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
     let server = identify(store, options).await?;
-    let (nodes, keyspace) =
-        tokio::join!(nodes::read(store, options), keyspace::read(store, &server, options));
-    let (keyspace, counters) = keyspace?;
+    let (keyspace, counters) = keyspace::read(store, &server, options).await?;
 
     let Some(id) = counters else {
         return Err(keyspace::missing(store, &format!("table {}", store.table("counters"))));
     };
     let table = Counters { id, product: server.product, distribution: keyspace.distribution };
 
-    let (replicas, role, login_replicas, repairs, accord_tables) = tokio::join!(
+    let (nodes, replicas, role, login_replicas, repairs, accord_tables) = tokio::join!(
+        nodes::read_all_datacenters(store, options),
         replicas::read(store, table, options),
         privileges::read(store, options),
         keyspace::login_replicas(store, &server, options),

@@ -12,7 +12,7 @@ use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlStore, OwnedRow};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{Options, now_us, unreadable};
 use crate::checks::SETTINGS;
@@ -27,6 +27,16 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
     let mut nodes = join_all(Peer::all(store, options).iter().map(Peer::read)).await;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes
+}
+
+/// Like [`read`], but first connects to the datacenters without replicas, which a new session
+/// leaves out. Their nodes coordinate requests when the replicas fail, so their settings matter.
+pub(super) async fn read_all_datacenters(store: &CqlStore, options: Options) -> Vec<Node> {
+    if Peer::all(store, options).iter().any(|peer| !peer.node.is_enabled()) {
+        // After a failure, those nodes count as unreachable.
+        _ = timeout(options.timeout, store.session().refresh_metadata()).await;
+    }
+    read(store, options).await
 }
 
 /// Queries one node at consistency `ONE`, so that it responds from its local data. The node may

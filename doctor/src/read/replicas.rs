@@ -1,11 +1,9 @@
 //! Reads each sequence's row and Paxos state from each replica individually.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fastrand::Rng;
 use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::server::Distribution;
 use lamport_seq::store::StoreError;
@@ -16,18 +14,15 @@ use lamport_seq::store::cql::scylla::routing::partitioner::{Murmur3Partitioner, 
 use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
+use super::batch::Batch;
 use super::names::{self, Names};
 use super::nodes::Peer;
-use super::sequences::unreadable_counters;
+use super::sequences::{KEYS_PER_QUERY, unreadable_counters};
 use super::tablets::TabletReplicas;
 use super::{Counters, Options, unreadable};
 use crate::checks::lagging_replicas;
 use crate::facts::{Commits, ReadResult, ReplicaRow, Replicas, Snapshot, Unreadable};
 
-/// The number of sequences compared in one run by default.
-const BATCH_SIZE: usize = 1000;
-/// Kept small because servers can limit the number of partition keys in a query.
-const KEYS_PER_QUERY: usize = 20;
 /// The time for an in-flight write to reach all replicas.
 const REPLICATION_DELAY: Duration = Duration::from_millis(500);
 /// The approximate time for hinted handoff to deliver a missed write.
@@ -43,12 +38,8 @@ pub(super) async fn read(
     options: Options,
 ) -> ReadResult<Replicas> {
     let Names { sequences, keys: mut names, unscanned } = names::read(store, options).await?;
-    // Unless all sequences were requested, examine a random batch. The batch moves from `skipped`
-    // to `names`, which already holds the keys to examine.
-    let mut skipped = Vec::from_iter(sequences);
-    let total = skipped.len();
-    let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
-    names.extend(skipped.drain(batch));
+    let Batch { examined, skipped } = Batch::choose(store, sequences, options).await;
+    names.extend(examined);
 
     let tablets = match counters.distribution {
         Distribution::Tablets => Some(TabletReplicas::read(store, counters.id, options).await?),
@@ -89,16 +80,6 @@ async fn first_and_last_snapshots(
         last.extend(snapshot(&mut placement, unreadable).await);
     }
     (first, last)
-}
-
-/// Picks one of the batches that together cover `total` sequences.
-///
-/// Runs share no state, and rotating by the clock would pick the same batch forever on some cron
-/// schedules, so the choice is random. The last batch overlaps its predecessor to stay full.
-fn random_batch(total: usize, rng: &mut Rng) -> Range<usize> {
-    let batches = total.div_ceil(BATCH_SIZE).max(1);
-    let end = total.min(rng.usize(1..=batches) * BATCH_SIZE);
-    end.saturating_sub(BATCH_SIZE)..end
 }
 
 /// Returns the replicas of a sequence, or `None` unless all of them are known.
@@ -246,23 +227,4 @@ async fn commits(counters: Uuid, placement: Placement) -> ReadResult<Commits> {
         }
     }
     Ok(commits)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn repeated_batches_cover_every_sequence() {
-        let mut rng = Rng::with_seed(1);
-        for total in [0, 1, 999, 1000, 1001, 2000, 10_500] {
-            let mut covered = vec![false; total];
-            for _ in 0..200 {
-                let batch = random_batch(total, &mut rng);
-                assert_eq!(batch.len(), total.min(BATCH_SIZE));
-                covered[batch].fill(true);
-            }
-            assert!(!covered.contains(&false), "{total} sequences");
-        }
-    }
 }

@@ -14,6 +14,8 @@ use super::{Options, any_node, unreadable};
 use crate::facts::{Creation, Creations, Facts, ReadResult, Unreadable};
 
 pub(super) const PAGE_SIZE: u32 = 1000;
+/// Kept small because servers can limit the number of partition keys in a query.
+pub(super) const KEYS_PER_QUERY: usize = 20;
 
 pub(super) type Read = (ReadResult<Vec<Listed>>, ReadResult<Creations>);
 

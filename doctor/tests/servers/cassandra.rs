@@ -133,6 +133,26 @@ async fn dynamic_snitch_weakens_the_replica_comparison() {
     assert_eq!(finding.mend, ["dynamic_snitch: false"]);
 }
 
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn an_unreachable_node_is_an_outage_only_in_a_datacenter_with_replicas() {
+    let two_datacenters = || {
+        Cluster::<6>::with_tokens(1).in_datacenter("dc2", 3..6).each(|node| node.settings(&SAFE))
+    };
+
+    let report = examine(two_datacenters().stop(3..6)).await;
+    assert!(report.findings.iter().all(|found| found.nodes.is_empty()), "{:#?}", report.findings);
+    assert!(report.passed().any(|id| id == "node-away"));
+
+    let report = examine(two_datacenters().stop(2..6)).await;
+    assert_eq!(finding(&report, "node-away", Outage).nodes.len(), 1);
+
+    // A node that responds can coordinate transactions, so its settings still matter.
+    let mut cluster = two_datacenters();
+    cluster.nodes[5].settings(&[("paxos_variant", "v2_without_linearizable_reads")]);
+    finding(&examine(cluster).await, "paxos-lax-reads", Danger);
+}
+
 /// Examines a cluster that has no dynamic snitch, and these additional settings.
 async fn with_snitch(settings: &[(&str, &str)]) -> Report {
     let others: Vec<_> = SAFE.into_iter().filter(|(name, _)| *name != "endpoint_snitch").collect();

@@ -41,7 +41,7 @@ fn cluster() -> Cluster {
     })
 }
 
-async fn examine(cluster: Cluster) -> Report {
+async fn examine<const N: usize>(cluster: Cluster<N>) -> Report {
     let running = cluster.start().await;
     let store = StoreHandle::connect(running.url()).await.unwrap();
     lamport_seq_doctor::examine(&store, Options::default()).await.unwrap()

@@ -52,6 +52,18 @@ fn overlapping_records_on_several_days_and_pages_count_once() {
 }
 
 #[test]
+fn the_age_of_a_sequence_does_not_hide_its_recent_use() {
+    let env = TestEnv::embedded();
+    env.ok(&["create", "orders", "--max=100000"]);
+    for _ in 0..3 {
+        env.ok(&["alloc", "orders", "--range", "--count=24000"]);
+    }
+    execute(&env, "UPDATE sequences SET created_at = created_at - 1461 * 86400000");
+
+    env.fails(1, "outage  exhaustion", &["doctor"]);
+}
+
+#[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_forecasts_exhaustion_even_without_records() {
     let live = Live::ready();

@@ -5,6 +5,7 @@ mod cassandra_6;
 mod columns;
 mod creation_records;
 mod defaults;
+mod directory;
 mod exhaustion;
 mod file;
 mod fixes;
