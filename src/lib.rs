@@ -151,8 +151,9 @@ pub mod __private {
         pub use crate::catalog::columns::with_configured_names;
         pub use crate::catalog::creation::{Created, Creation, CreationReport};
         pub use crate::catalog::disk::disk_wait;
+        pub use crate::catalog::in_service::{InService, list_in_service};
         pub use crate::catalog::inventory::{
-            known_names, list_lost, list_omitted, restore_creations, sequences,
+            known_names, list_lost, list_omitted, restore_creations,
         };
         pub use crate::catalog::moves::store_tag;
         pub use crate::catalog::per_key::unusable_keys;
@@ -162,7 +163,6 @@ pub mod __private {
         };
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
-        pub use crate::catalog::in_service::{InService, list_in_service};
         pub use crate::recovery::automatic::recover_if_declared;
         pub use crate::recovery::change::{Former, change_protection, check_change};
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::columns::with_configured_names;
 use super::read::inspect;
-use super::{Catalog, CorruptSequence, Operation, SequenceInfo};
+use super::{Catalog, Operation};
 use crate::error::Error;
 use crate::error::missing::KnownNames;
 use crate::protocol::{Creator, creation_grace};
@@ -21,17 +21,6 @@ pub(crate) const PAGE_SIZE: u32 = 1000;
 
 /// The number of names that a missing name is compared with.
 const MAX_KNOWN_NAMES: u32 = 10_000;
-
-/// Lists the sequences, each compared with its watermarks.
-pub fn sequences(
-    catalog: &Catalog,
-    page_size: u32,
-) -> Pages<'_, Result<SequenceInfo, CorruptSequence>, Error> {
-    let read = move |after: Option<_>| async move { catalog.list(after.as_ref(), page_size).await };
-    Pages::new(read, |listed| {
-        listed.as_ref().map_or_else(|corrupt| &corrupt.name, |info| &info.name)
-    })
-}
 
 /// Lists the rows of the sequences, without comparing them.
 pub(crate) fn rows(catalog: &Catalog) -> Pages<'_, Listed, Error> {
