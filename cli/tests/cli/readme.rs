@@ -42,7 +42,7 @@ fn local_examples_work_without_a_server() {
 fn quick_start_keeps_its_state() {
     let env = TestEnv::bare();
     run(&env, blocks().next().unwrap());
-    assert_eq!(env.ok(&["alloc", "orders"]), "4\n");
+    assert_eq!(env.ok(&["alloc", "demo"]), "4\n");
 }
 
 #[test]
