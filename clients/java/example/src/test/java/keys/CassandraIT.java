@@ -23,6 +23,7 @@ import org.springframework.data.cassandra.core.mapping.PrimaryKeyClass;
 import org.springframework.data.cassandra.core.mapping.PrimaryKeyColumn;
 import org.springframework.data.cassandra.core.mapping.Table;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import reactor.core.publisher.Flux;
 import shop.Databases;
 
 /** Tests {@code @LseqId} on Spring Data Cassandra entities. */
@@ -49,6 +50,15 @@ class CassandraIT extends WithServer {
 
     @Table("fixtures")
     record Fixture(@Id @LseqId Long id) {}
+
+    @Table("seeds")
+    record Seed(@Id @LseqId Integer id) {}
+
+    @Table("seeds")
+    record SeedView(@Id @LseqId Integer id) {}
+
+    @Table("sprouts")
+    record Sprout(@Id @LseqId Long id) {}
 
     @Entity(name = "line_item")
     @Table("lineitem")
@@ -130,6 +140,39 @@ class CassandraIT extends WithServer {
         application.run(context -> assertEquals(
                 new Letter(5L),
                 context.getBean(ReactiveCassandraTemplate.class).insert(new Letter(null)).block()));
+    }
+
+    @Test
+    void explicitlySavedIdsAreNotAssignedWhetherOrNotTheyAreBuffered() throws IOException {
+        Databases.createTable("seeds", "id int PRIMARY KEY");
+        store.run("create", "seeds");
+        applicationWith(Seed.class, SeedView.class).run(context -> {
+            var cassandra = context.getBean(CassandraTemplate.class);
+            cassandra.insert(new Seed(1));
+            cassandra.insert(new SeedView(2));
+            assertEquals(3, cassandra.insert(new Seed(null)).id());
+
+            // By now, the client or the server holds the next IDs.
+            cassandra.update(new Seed(4));
+            cassandra.insert(new Seed(6));
+            assertEquals(5, cassandra.insert(new Seed(null)).id());
+            assertEquals(7, cassandra.insert(new SeedView(null)).id());
+            assertEquals(7, cassandra.count(Seed.class));
+        });
+    }
+
+    @Test
+    void aReactiveStreamDoesNotOverwriteItsEarlierFixedKeys() throws IOException {
+        Databases.createTable("sprouts", "id bigint PRIMARY KEY");
+        store.run("create", "sprouts");
+        var cassandra = new ReactiveCassandraTemplate(new DefaultBridgedReactiveSession(session));
+        cassandra.getConverter().getMappingContext().getRequiredPersistentEntity(Sprout.class);
+        application().withBean(ReactiveCassandraTemplate.class, () -> cassandra).run(context -> {
+            Flux<Sprout> fixed = Flux.range(1, 50).map(id -> new Sprout((long) id));
+            Flux<Sprout> unset = Flux.range(1, 50).map(row -> new Sprout(null));
+            fixed.concatWith(unset).flatMap(cassandra::insert).blockLast();
+            assertEquals(100, cassandra.count(Sprout.class).block());
+        });
     }
 
     @Test

@@ -45,11 +45,14 @@ final class CassandraConfiguration {
 
         @Bean
         ReactiveBeforeConvertCallback<Object> lseqReactiveCassandraKeys(CassandraKeys keys) {
-            // Taking an ID can block, which an event loop must not do.
-            return (entity, table) -> keys.appliesTo(entity)
-                    ? Mono.fromSupplier(() -> keys.onBeforeConvert(entity, table))
-                            .subscribeOn(Schedulers.boundedElastic())
-                    : Mono.just(entity);
+            return (entity, table) -> {
+                Mono<Object> filled = Mono.fromSupplier(() -> keys.onBeforeConvert(entity, table));
+                // An event loop must not block. Other entities stay on the caller's thread, so
+                // that a fixed key is known before the next entity of a `saveAll` takes an ID.
+                return keys.mayBlock(entity)
+                        ? filled.subscribeOn(Schedulers.boundedElastic())
+                        : filled;
+            };
         }
     }
 }

@@ -5,6 +5,7 @@ import io.github.lamportseq.FakeIdClient;
 import io.github.lamportseq.IdClient;
 import io.github.lamportseq.annotation.LseqId;
 import io.github.lamportseq.internal.Key;
+import io.github.lamportseq.internal.StoredKeys;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -18,19 +19,27 @@ import org.springframework.util.ClassUtils;
 
 /**
  * Fills the null keys of Cassandra entities. An insert overwrites silently, so each entity class
- * is checked before its first ID, even if it was unknown at startup.
+ * is checked before its first ID, even if it was unknown at startup, and a key that the application
+ * has supplied itself is never assigned to another row.
  */
 final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCheck.Mapper {
     private record Column(
             CassandraRows rows,
             PersistentPropertyPath<CassandraPersistentProperty> path,
-            Key key) {}
+            Key key) {
+        /** Returns the entity's key, or null if it needs one. */
+        Number idOf(Object entity) {
+            return (Number) rows.entity().getPropertyPathAccessor(entity).getProperty(path);
+        }
+    }
 
     private final ObjectProvider<IdClient> ids;
     private final ObjectProvider<Keyspace.Finder> finders;
     private final Declarations declarations;
     private final LseqProperties settings;
     private final Map<Class<?>, List<Column>> columns = new ConcurrentHashMap<>();
+    /** The stored keys of each table and sequence, which all their entity classes share. */
+    private final Map<List<String>, StoredKeys> stored = new ConcurrentHashMap<>();
 
     CassandraKeys(
             ObjectProvider<IdClient> ids,
@@ -60,13 +69,17 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
     public Object onBeforeConvert(Object entity, CqlIdentifier table) {
         Object result = entity;
         for (Column column : columnsOf(entity)) {
-            var properties = column.rows().entity().getPropertyPathAccessor(result);
-            if (properties.getProperty(column.path()) == null) {
+            Number supplied = column.idOf(entity);
+            if (supplied != null) {
+                // An update looks the same as seed data, whose ID may be in any buffer.
+                column.key().stored().add(new long[] {supplied.longValue()});
+            } else if (column.idOf(result) == null) {
                 IdClient client = ids.getObject();
                 if (client instanceof FakeIdClient) {
                     // This moves the fake beyond fixtures, which a test can insert at any time.
                     columnsOf(entity).forEach(each -> checkRows(each, new Report()));
                 }
+                var properties = column.rows().entity().getPropertyPathAccessor(result);
                 properties.setProperty(column.path(), column.key().next(client));
                 result = properties.getBean();
             }
@@ -74,9 +87,10 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
         return result;
     }
 
-    /** Returns, without blocking, whether the entity may need an ID. */
-    boolean appliesTo(Object entity) {
-        return !List.of().equals(columns.get(ClassUtils.getUserClass(entity)));
+    /** Returns, without blocking, whether the entity needs an ID or its class needs a check. */
+    boolean mayBlock(Object entity) {
+        List<Column> known = columns.get(ClassUtils.getUserClass(entity));
+        return known == null || known.stream().anyMatch(column -> column.idOf(entity) == null);
     }
 
     private List<Column> columnsOf(Object entity) {
@@ -108,7 +122,7 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
                 declarations.addFilled(property.getOwner().getType(), property.getName());
                 LseqId annotation = property.getRequiredAnnotation(LseqId.class);
                 try {
-                    Key key = Key.of(annotation, table, property.getType());
+                    Key key = withSharedKeys(Key.of(annotation, table, property.getType()));
                     found.add(new Column(new CassandraRows(keyspace, entity, property), path, key));
                 } catch (IllegalStateException wrongType) {
                     report.fail("key-type", wrongType.getMessage());
@@ -127,6 +141,12 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
             }
         }
         return found;
+    }
+
+    private Key withSharedKeys(Key key) {
+        StoredKeys shared =
+                stored.computeIfAbsent(List.of(key.table(), key.sequence()), first -> key.stored());
+        return new Key(key.table(), key.sequence(), key.type(), shared);
     }
 
     private void checkRows(Column column, Report report) {
