@@ -29,6 +29,11 @@ public final class Databases implements BeforeAllCallback {
         return session;
     }
 
+    /** Returns the URL of a store in the keyspace, which is dropped with it. */
+    public static String storeUrl() {
+        return "cassandra://" + node() + "/" + KEYSPACE;
+    }
+
     /** Returns the first node of the test cluster, as {@code host:port}. */
     static String node() {
         String node = TestStore.variable("LSEQ_TEST_CASSANDRA").split(",")[0];

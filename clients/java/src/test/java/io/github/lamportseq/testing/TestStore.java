@@ -40,12 +40,22 @@ public final class TestStore implements AutoCloseable {
 
     /** Runs {@code lseq} with additional environment variables. */
     public void run(Map<String, String> environment, String... arguments) throws IOException {
-        ProcessBuilder lseq = lseq(List.of(arguments)).redirectErrorStream(true);
+        ProcessBuilder lseq = lseq(List.of(arguments));
         lseq.environment().putAll(environment);
-        Process process = lseq.start();
+        run(lseq);
+    }
+
+    /** Runs a command that starts with {@code lseq} as a user would paste it. It must succeed. */
+    public void runInShell(String command) throws IOException {
+        String script = command.replaceFirst("^lseq ", "\"\\$0\" ");
+        run(lseq(List.of()).command("sh", "-c", script, variable("LSEQ_BINARY")));
+    }
+
+    private static void run(ProcessBuilder command) throws IOException {
+        Process process = command.redirectErrorStream(true).start();
         String output = new String(process.getInputStream().readAllBytes(), UTF_8);
         if (process.onExit().join().exitValue() != 0) {
-            throw new IOException("lseq " + String.join(" ", arguments) + " failed: " + output);
+            throw new IOException(String.join(" ", command.command()) + " failed: " + output);
         }
     }
 

@@ -28,7 +28,7 @@ final class CassandraConfiguration {
     Keyspace.Finder lseqKeyspaces(ObjectProvider<CassandraOperations> templates) {
         return () -> templates.stream().map(template -> new Keyspace(
                 template.getConverter().getMappingContext(),
-                query -> template.getCqlOperations().query(query, Keyspace.VALUE)));
+                query -> template.getCqlOperations().query(query, Keyspace.ROW)));
     }
 
     @Configuration(proxyBeanMethods = false)
@@ -40,7 +40,7 @@ final class CassandraConfiguration {
             return () -> templates.stream().map(template -> new Keyspace(
                     template.getConverter().getMappingContext(),
                     query -> template.getReactiveCqlOperations()
-                            .query(query, Keyspace.VALUE).collectList().block()));
+                            .query(query, Keyspace.ROW).collectList().block()));
         }
 
         @Bean

@@ -1,9 +1,13 @@
 package io.github.lamportseq.spring;
 
+import com.datastax.oss.driver.api.core.cql.Row;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import org.springframework.dao.DataAccessException;
 import org.springframework.data.cassandra.CassandraInvalidQueryException;
 import org.springframework.data.cassandra.core.mapping.CassandraPersistentEntity;
 import org.springframework.data.cassandra.core.mapping.CassandraPersistentProperty;
@@ -43,8 +47,22 @@ record CassandraRows(
     }
 
     @Override
-    public boolean samplesFurthest() {
-        return false;
+    public Remedies remedies() {
+        return new CassandraRemedies(this);
+    }
+
+    /** Returns KEYSPACE.TABLE.COLUMN, or nothing if no row can be read. */
+    Optional<String> qualifiedColumn() {
+        try {
+            // The mapping need not name the keyspace, but every result does.
+            return rows("LIMIT 1").stream().findFirst()
+                    .map(row -> row.getColumnDefinitions().get(0))
+                    .map(found -> Stream.of(found.getKeyspace(), found.getTable(), found.getName())
+                            .map(name -> name.asCql(true))
+                            .collect(Collectors.joining(".")));
+        } catch (DataAccessException unreadable) {
+            return Optional.empty();
+        }
     }
 
     private boolean isKey() {
@@ -62,15 +80,19 @@ record CassandraRows(
     }
 
     private LongStream select(String clause) {
+        return rows(clause).stream()
+                .filter(row -> !row.isNull(0))
+                .mapToLong(row -> ((Number) row.getObject(0)).longValue());
+    }
+
+    private List<Row> rows(String clause) {
         String query = "SELECT " + column() + " FROM " + table() + " " + clause;
         try {
-            return keyspace.query().apply(query).stream()
-                    .flatMap(Optional::stream)
-                    .mapToLong(Number::longValue);
+            return keyspace.query().apply(query);
         } catch (CassandraInvalidQueryException invalid) {
             // A table that belongs to another template's keyspace has no rows in this one.
             if (NO_TABLE.matcher(invalid.getMessage()).find()) {
-                return LongStream.empty();
+                return List.of();
             }
             throw invalid;
         }

@@ -1,7 +1,7 @@
 package io.github.lamportseq.spring;
 
+import com.datastax.oss.driver.api.core.cql.Row;
 import java.util.List;
-import java.util.Optional;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.springframework.data.cassandra.core.cql.RowMapper;
@@ -10,14 +10,13 @@ import org.springframework.data.cassandra.core.mapping.CassandraMappingContext;
 /**
  * What a blocking and a reactive Cassandra template have in common.
  *
- * @param query runs a query for one numeric column, and waits for its values
+ * @param query runs a query, and waits for its rows
  */
-record Keyspace(CassandraMappingContext mapping, Function<String, List<Optional<Number>>> query) {
+record Keyspace(CassandraMappingContext mapping, Function<String, List<Row>> query) {
     /** Finds the templates of one kind. */
     interface Finder {
         Stream<Keyspace> find();
     }
 
-    static final RowMapper<Optional<Number>> VALUE =
-            (row, index) -> Optional.ofNullable((Number) row.getObject(0));
+    static final RowMapper<Row> ROW = (row, index) -> row;
 }

@@ -16,11 +16,11 @@ final class SequenceCheck {
         /** Returns stored IDs, preferably the furthest, given the last reserved ID. */
         long[] sample(long lastReserved) throws SQLException;
 
-        /** Returns whether a sample always has the furthest ID. */
-        boolean samplesFurthest();
-
         /** Returns a limited number of stored IDs that are at or beyond this one. */
         long[] from(long id, boolean ascending) throws SQLException;
+
+        /** Returns the advice for this kind of table. */
+        Remedies remedies();
     }
 
     /**
@@ -39,6 +39,11 @@ final class SequenceCheck {
             return ascends()
                     ? id < definition.start() || id <= lastReserved
                     : id > definition.start() || id >= lastReserved;
+        }
+
+        /** Returns the ID that comes last in the sequence's direction. */
+        OptionalLong furthest(long[] ids) {
+            return ascends() ? LongStream.of(ids).max() : LongStream.of(ids).min();
         }
     }
 
@@ -69,24 +74,22 @@ final class SequenceCheck {
             // This call sees every reservation that was made while the table was read.
             ids.check(sequence, stored);
             if (stored.length > 0 && state.isPresent()) {
-                return Optional.of(checkBlock(sequence, state.get(), rows));
+                return Optional.of(checkBlock(sequence, state.get(), rows, stored, refusal));
             }
         } catch (IdException.Unavailable outage) {
             report.addOutage();
             report.fail("unreadable", refusal + outage.getMessage(), outage);
         } catch (IdException.NotFound missing) {
             // The server's hint is left out, because it would start an existing table at 1.
-            report.fail("missing", refusal + "the sequence does not exist or is not served; if the"
-                    + " rows come from another table, name that table's sequence in @LseqId; if the"
-                    + " table has ever had rows, follow " + Report.GUIDES + "migration.md; only for"
-                    + " a new table, follow " + Report.GUIDES + "java.md#new-tables; outside"
-                    + " production, follow " + Report.GUIDES + "operations.md#staging-and-ci");
+            report.fail("missing", refusal + "the sequence does not exist or is not served; "
+                    + rows.remedies().missing(sequence));
         } catch (IdException.Stopped | IdException.InvalidRequest unusable) {
             report.fail("missing", refusal + unusable.getMessage(), unusable);
         } catch (IdException failure) {
             if (state.isPresent() && failure.getClass() == IdException.class) {
-                String hint = rows.samplesFurthest() ? advance(sequence, state.get(), stored) : "";
-                report.fail("behind", refusal + failure.getMessage() + hint, failure);
+                // The cause is left out, because its hint does not suit every kind of table.
+                report.fail("behind",
+                        refusal + rows.remedies().behind(sequence, state.get(), stored, failure));
             } else {
                 report.fail("unreadable", refusal + failure.getMessage(), failure);
             }
@@ -101,7 +104,8 @@ final class SequenceCheck {
     }
 
     /** A server may hold a block of IDs that are in the table. Only taking one can show that. */
-    private State checkBlock(String sequence, State state, Rows rows) throws SQLException {
+    private State checkBlock(String sequence, State state, Rows rows, long[] sample, String refusal)
+            throws SQLException {
         Definition definition = state.definition();
         if (definition.strict() || !state.hasPassed(definition.start()) || report.hasOutage()) {
             return state;
@@ -117,22 +121,10 @@ final class SequenceCheck {
         }
         long[] ahead = rows.from(id, state.ascends());
         if (LongStream.of(ahead).anyMatch(stored -> stored == id)) {
-            throw new IdException("it issued " + id + ", which is in the table; stop whatever else"
-                    + " generates these IDs, use `lseq advance` to move the sequence beyond every"
-                    + " ID ever issued, and restart its clients");
+            report.fail("behind", refusal + "it issued " + id + ", which is in the table; "
+                    + rows.remedies().insideBlock(sequence, state, sample));
+            return state;
         }
         return new State(definition, state.lastReserved(), OptionalLong.of(id), ahead);
-    }
-
-    /** Suggests the command that moves a sequence beyond the stored IDs, if there are any. */
-    private static String advance(String sequence, State state, long[] stored) {
-        OptionalLong furthest =
-                state.ascends() ? LongStream.of(stored).max() : LongStream.of(stored).min();
-        if (furthest.isEmpty()) {
-            return "";
-        }
-        return "; if the only cause is fixed keys from a fixture or data migration, run `lseq"
-                + " advance --above=" + furthest.getAsLong() + " -- " + Report.shellQuoted(sequence)
-                + "` and wait 5 seconds";
     }
 }

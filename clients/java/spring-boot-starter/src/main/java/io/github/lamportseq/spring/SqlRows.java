@@ -15,8 +15,8 @@ record SqlRows(Sql sql, String table, String column) implements SequenceCheck.Ro
     }
 
     @Override
-    public boolean samplesFurthest() {
-        return true;
+    public Remedies remedies() {
+        return new SqlRemedies();
     }
 
     @Override
