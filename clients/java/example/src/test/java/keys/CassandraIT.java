@@ -153,7 +153,7 @@ class CassandraIT extends WithServer {
             assertEquals(3, cassandra.insert(new Seed(null)).id());
 
             // By now, the client or the server holds the next IDs.
-            cassandra.update(new Seed(4));
+            cassandra.insert(new Seed(4));
             cassandra.insert(new Seed(6));
             assertEquals(5, cassandra.insert(new Seed(null)).id());
             assertEquals(7, cassandra.insert(new SeedView(null)).id());
