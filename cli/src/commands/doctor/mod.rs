@@ -24,9 +24,10 @@ use crate::scan::{ScanArgs, progress_bar};
 ///
 /// Queries each node, compares the replicas, and checks each row against its watermarks and
 /// reservation records. --scan also checks the application's data. The command writes only a
-/// heartbeat to the watermark store, and is safe to run from cron. -q prints only findings; -v
-/// also lists the nodes and the checks that passed. A check that cannot run is reported as
-/// `unseen`, with the privilege it needs. docs/reference/doctor.md explains each finding.
+/// heartbeat to the watermark store and a temporary file, and is safe to run from cron. -q prints
+/// only findings; -v also lists the nodes and the checks that passed. A check that cannot run is
+/// reported as `unseen`, with the privilege it needs. docs/reference/doctor.md explains each
+/// finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

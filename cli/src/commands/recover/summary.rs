@@ -109,7 +109,7 @@ impl Run<'_> {
             let name = &host.name;
             match host.published {
                 Some(Duration::ZERO) => {
-                    self.note(&format!("host {name}: its evidence is included"))
+                    self.note(&format!("host {name}: its evidence is included"));
                 }
                 Some(age) => {
                     let age = humantime::format_duration(age);

@@ -8,6 +8,7 @@ use std::process::Command;
 use test_support::assert_contains;
 
 use crate::env::{LSEQ, TestEnv};
+use crate::live::Live;
 
 const NOBODY: u32 = 65534;
 
@@ -51,4 +52,18 @@ fn an_unwritable_directory_is_an_outage_until_the_user_gets_access() {
     allow(0o755);
     assert_eq!(run_unprivileged(&env, &["doctor", "-q"]), "");
     assert_eq!(directory.read_dir().unwrap().count(), 0);
+}
+
+#[test]
+#[ignore = "crashes: needs a default Cassandra node"]
+fn stock_a_command_names_an_unwritable_directory_instead_of_a_crash() {
+    let live = Live::new();
+    live.env.ok(&["init", "--rf=1", "--protection=skip-ahead"]);
+    let env = live.new_env().with("LSEQ_WATERMARK_DIR", "watermarks");
+    create_dir(env.path("watermarks")).unwrap();
+    set_permissions(env.path("watermarks"), Permissions::from_mode(0o555)).unwrap();
+
+    let shown = run_unprivileged(&env, &["create", "orders"]);
+    assert_contains!(shown, "cannot write the watermark directory", "--- exit 1");
+    assert!(!shown.contains("lost writes"), "{shown}");
 }

@@ -200,7 +200,7 @@ fn five_nodes_files_only_the_rows_of_both_crashed_nodes_skip() {
     assert_eq!(trial.lose_power(Clients::Commands), expected);
 
     let host = trial.live.new_env();
-    let server = Served::start_exactly(host.command(&[]), ["serve"]);
+    let server = Served::start_exactly(host.command(&[]), ["serve"].into_iter());
     assert_eq!(trial.lose_power(Clients::Server(&server)), expected);
     drop(server);
 

@@ -143,21 +143,9 @@ where
 {
     let mut nodes = ranked_nodes(executor);
     nodes.truncate(NODES_ASKED);
-    first_response_of(&nodes, executor, deadline, request).await
-}
 
-/// Like [`first_response`], but asks only these nodes.
-pub(in crate::store::cql) async fn first_response_of<T, F>(
-    nodes: &[Arc<Node>],
-    executor: &Arc<Executor>,
-    deadline: Instant,
-    request: impl Fn(Query) -> F,
-) -> Result<T, StoreError>
-where
-    F: Future<Output = Result<T, StoreError>>,
-{
     let mut requests = Vec::new();
-    for node in nodes {
+    for node in &nodes {
         requests.push(Box::pin(request(Query::new(executor, deadline).on_node(node))));
     }
     if requests.is_empty() {

@@ -13,14 +13,11 @@ use uuid::Uuid;
 use crate::runtime::boxed;
 use crate::store::cql::executor::Executor;
 use crate::store::cql::identify::no_local_row;
-use crate::store::cql::schema::query::{Query, first_response_of};
+use crate::store::cql::schema::query::{Query, first_response};
 use crate::store::{StoreError, Token};
 
 const LOCAL: &str = "SELECT host_id, partitioner, tokens FROM system.local WHERE key = 'local'";
 const PEERS: &str = "SELECT host_id, rpc_address, tokens FROM system.peers";
-
-/// How many nodes are asked at once, so that one that hangs causes no delay.
-const NODES_ASKED: usize = 2;
 
 /// The `tokens` column, which is null until a node has joined the ring.
 type Tokens = Option<Vec<String>>;
@@ -42,12 +39,8 @@ impl Members {
         executor: &Arc<Executor>,
         deadline: Instant,
     ) -> Result<Self, StoreError> {
-        let mut nodes = executor.session.get_cluster_state().get_nodes_info().to_vec();
-        nodes.sort_by_cached_key(|node| executor.suspects.rank(node));
-        nodes.truncate(NODES_ASKED);
-
         let read = |query| Self::read_from(query, &executor.tables.keyspace);
-        first_response_of(&nodes, executor, deadline, read).await
+        first_response(executor, deadline, read).await
     }
 
     /// Reads the cluster's nodes, its partitioner and the replication of `keyspace` from the system
@@ -66,7 +59,7 @@ impl Members {
             local.into_iter().next().ok_or_else(no_local_row)?;
 
         let mut ids = BTreeSet::from([own_id]);
-        let mut tokens = BTreeSet::from_iter(parse_tokens(own_id, own_tokens));
+        let mut tokens: BTreeSet<_> = parse_tokens(own_id, own_tokens).collect();
         for peer in peers {
             // A node that was removed can leave a partial row behind.
             if let (Some(id), Some(_address), held) = peer {

@@ -125,7 +125,7 @@ async fn s42_one_missed_write_does_no_harm_with_four_or_more_replicas() {
             assert_eq!(large.alloc(&text).await.unwrap(), 1);
             large.cluster.state().slowest = None;
 
-            let crashed = Vec::from_iter(0..crashes);
+            let crashed: Vec<_> = (0..crashes).collect();
             large.lose_power(&crashed);
             large.start_unseen(&crashed).await;
             let unseen = large.alloc(&text).await;
@@ -234,6 +234,26 @@ async fn s42_short_commands_together_finish_the_skips() {
     for text in on_both {
         assert_eq!(large.skips(&text).await, 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_the_skips_read_no_dropped_sequence() {
+    let mut reads = Vec::new();
+    for dropped in [0, 5] {
+        let large = Large::start(3, 3).await;
+        let text = large.used_on(0).await;
+        for name in large.cluster.create_many(dropped).await {
+            Catalog::new(&large.cluster.connect()).drop(name.as_str()).await.unwrap();
+        }
+        large.sync();
+        large.crash(&[0, 1]).await;
+
+        large.cluster.state().serial_reads = 0;
+        assert_eq!(large.skips(&text).await, 1);
+        assert!(large.has_recorded(0));
+        reads.push(large.cluster.state().serial_reads);
+    }
+    assert_eq!(reads[0], reads[1]);
 }
 
 #[tokio::test(start_paused = true)]

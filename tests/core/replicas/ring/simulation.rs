@@ -95,9 +95,10 @@ impl Run {
             {
                 let state = self.large.cluster.state();
                 down_together.extend(crashed.iter().map(|node| state.host_ids[*node]));
-                let ring = state.ring.as_ref().unwrap();
+                let placement = state.ring.as_ref().unwrap();
                 affected.extend(self.names.iter().filter(|text| {
-                    ring.replicas_of(&name(text)).intersection(&down_together).count() >= self.limit
+                    placement.replicas_of(&name(text)).intersection(&down_together).count()
+                        >= self.limit
                 }));
             }
 
