@@ -214,6 +214,8 @@ impl Evidence {
         self.verdict() == Verdict::Dropped(None)
             && self.row.is_some_and(|row| row.matches_creation(self.creation))
             && self.contradictions().next().is_none()
+            // Without any watermark, only the records could show that the row was set back.
+            && !self.applicable.is_empty()
             && self.repair().revived().is_none()
             && self.unreadable.is_empty()
             && !self.is_moving
@@ -251,9 +253,8 @@ pub(super) async fn gather(
 ) -> Result<Evidence, Error> {
     // A search takes a request for each day, and dropped sequences accumulate. They issue no IDs,
     // so their records matter only for a revival, or once there is a sign of lost writes.
-    let needs_records =
-        options.revive || options.is_named || options.is_in_doubt || options.searches_dropped;
-    if !needs_records {
+    let needs_records = options.revive || options.is_named || options.is_in_doubt;
+    if options.omits_dropped_records && !needs_records {
         let evidence = read(catalog, name.clone(), options, Search::UnlessDropped).await?;
         if !evidence.omits_records || evidence.is_intact_drop() {
             return Ok(evidence);

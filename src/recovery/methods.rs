@@ -27,6 +27,14 @@ impl Catalog {
         evidence::gather(self, to_name(name)?, &RecoveryOptions::default()).await
     }
 
+    /// Like [`evidence`](Self::evidence), but for a survey of the whole store, which
+    /// [omits the records of dropped sequences](RecoveryOptions::omit_dropped_records).
+    #[doc(hidden)]
+    pub async fn survey(&self, name: &SequenceName) -> Result<Evidence, Error> {
+        let options = RecoveryOptions::default().omit_dropped_records();
+        evidence::gather(self, name.clone(), &options).await
+    }
+
     /// Asks each [`Follower`] of the store to check a sequence, and to publish
     /// what it knows if the row is behind (S19). Allow them 5 seconds before planning a recovery.
     ///

@@ -88,14 +88,22 @@ pub struct RecoveryOptions {
     pub(super) is_named: bool,
     /// Whether to leave the sequence's tables unread, unless it is in doubt.
     pub(super) omits_data: bool,
-    /// Whether to search the records of a dropped sequence even if nothing suggests a loss.
-    pub(super) searches_dropped: bool,
+    /// Whether to leave the records of a dropped sequence unread, unless something suggests a loss.
+    pub(super) omits_dropped_records: bool,
 }
 
 impl RecoveryOptions {
     /// Adds an ID that is known to have been issued.
     pub fn observed(mut self, source: Source, value: i64) -> Self {
         self.observations.push(Observation { source, value });
+        self
+    }
+
+    /// Leaves the reservation records of intact dropped sequences unread. This suits a survey of
+    /// the whole store, but not a step that relies on the final value of a dropped sequence.
+    #[doc(hidden)]
+    pub fn omit_dropped_records(mut self) -> Self {
+        self.omits_dropped_records = true;
         self
     }
 

@@ -68,12 +68,7 @@ enum DroppedBy {
 impl<I: Input> Transfer<I> {
     /// Prepares a move. Of `options`, only the time to wait for running servers applies.
     pub fn new(source: &Catalog, options: &RecoveryOptions, input: I) -> Self {
-        // The records stay behind, so a revival in the target can rely only on the row.
-        let options = RecoveryOptions {
-            wait: options.wait,
-            searches_dropped: true,
-            ..RecoveryOptions::default()
-        };
+        let options = RecoveryOptions { wait: options.wait, ..RecoveryOptions::default() };
         let recovery = Recovery::with_input(source, options.own_watermarks(true), input);
         Self { source: source.clone(), recovery, sequences: Vec::new() }
     }

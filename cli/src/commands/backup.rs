@@ -93,7 +93,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let catalog = connection.client().catalog();
     // Disregard the watermarks of an unrelated store with the same name, which would otherwise
     // block the backup.
-    let options = RecoveryOptions::default().own_watermarks(true);
+    let options = RecoveryOptions::default().own_watermarks(true).omit_dropped_records();
     let mut recovery = Recovery::with_input(&catalog, options, console);
 
     // Planning a recovery compares every row with its evidence. The plan is never executed.

@@ -233,7 +233,7 @@ async fn gather(
     let names = Vec::from_iter(names);
     let mut all = Vec::new();
     for batch in names.chunks(CONCURRENCY) {
-        let results = join_all(batch.iter().map(|name| catalog.evidence(name))).await;
+        let results = join_all(batch.iter().map(|name| catalog.survey(name))).await;
         let is_unavailable = results.iter().all(has_transient_failure);
         all.extend(results.into_iter().map(|read| read.map_err(|error| unreadable_row(&error))));
         if is_unavailable {

@@ -175,8 +175,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_revived_sequence_is_found() {
-        let (ids, _) = with_dropped(0).await;
-        let catalog = ids.catalog();
+        // A drop would stop the sequence on the server's own handle.
+        let store = MemoryStore::new();
+        let catalog = Catalog::new(&StoreHandle::new(store.clone()));
+        let ids = Arc::new(Ids::new(StoreHandle::new(store), &Config::new(Options::default())));
         catalog.create("orders", Definition::default()).await.unwrap();
         catalog.drop("orders").await.unwrap();
         ids.open_all().await;

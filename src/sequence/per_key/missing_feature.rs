@@ -12,7 +12,8 @@ use crate::handle::StoreHandle;
 pub(super) fn warn_without_sqlite(store: &StoreHandle) {
     static WARNED: Once = Once::new();
 
-    if !cfg!(feature = "sqlite") && relies_on_the_host(store) {
+    let locations: Vec<_> = store.watermark_origins().iter().map(|origin| origin.kind).collect();
+    if !cfg!(feature = "sqlite") && relies_on_the_host(&locations) {
         WARNED.call_once(|| {
             tracing::warn!(
                 target: "lamport_seq::watermarks",
@@ -26,30 +27,19 @@ pub(super) fn warn_without_sqlite(store: &StoreHandle) {
 
 /// Returns whether the host has the only watermarks outside the store. A watermark store would have
 /// those of every host.
-fn relies_on_the_host(store: &StoreHandle) -> bool {
-    let origins = store.watermark_origins();
-    let has = |kind| origins.iter().any(|origin| origin.kind == kind);
-    has(WatermarkKind::Host) && !has(WatermarkKind::Independent)
+fn relies_on_the_host(locations: &[WatermarkKind]) -> bool {
+    locations.contains(&WatermarkKind::Host) && !locations.contains(&WatermarkKind::Independent)
 }
 
-#[cfg(all(test, feature = "testing"))]
+#[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
+    use super::WatermarkKind::{Host, Independent, Store};
     use super::*;
-    use crate::evidence::WatermarkOptions;
-    use crate::store::WatermarkDirectory;
-    use crate::store::memory::MemoryStore;
 
-    #[tokio::test]
-    async fn only_a_host_without_a_watermark_store_needs_sqlite() {
-        let store = StoreHandle::new(MemoryStore::new());
-        let directory = |path| Arc::new(WatermarkDirectory::new(path));
-        let host = WatermarkOptions::default().host(directory("host"));
-        let both = host.clone().independent(directory("other"));
-
-        assert!(!relies_on_the_host(&store));
-        assert!(relies_on_the_host(&store.with_watermarks(host)));
-        assert!(!relies_on_the_host(&store.with_watermarks(both)));
+    #[test]
+    fn only_a_host_without_a_watermark_store_needs_sqlite() {
+        assert!(!relies_on_the_host(&[Store]));
+        assert!(relies_on_the_host(&[Store, Host]));
+        assert!(!relies_on_the_host(&[Store, Host, Independent]));
     }
 }

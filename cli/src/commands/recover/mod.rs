@@ -58,6 +58,7 @@ impl Args {
             error: None.into(),
         };
 
+        let options = options.omit_dropped_records();
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
         let mut result = if self.publish {
             connection.wait(recovery.publish())

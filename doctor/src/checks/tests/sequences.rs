@@ -306,15 +306,15 @@ fn restored_creation_record_does_not_hide_a_high_rate() {
 fn an_old_sequence_is_judged_by_its_recent_use() {
     let level = |daily_use| {
         let mut facts = healthy();
-        facts.sequence("orders", Definition::builder().max_value(1000).build().unwrap(), 700);
+        facts.sequence("orders", Definition::builder().max_value(100_000).build().unwrap(), 70_000);
         let records = facts.creations.as_mut().unwrap().as_mut().unwrap();
         records.after.get_mut("orders").unwrap().at_us = NOW - 1461 * DAY;
         facts.daily_use.insert("orders".parse().unwrap(), daily_use);
         facts.findings().first().map(|found| found.level)
     };
 
-    assert_eq!(level(Ok(6.0)), Some(Outage));
-    assert_eq!(level(Ok(0.5)), None);
+    assert_eq!(level(Ok(600.0)), Some(Outage));
+    assert_eq!(level(Ok(50.0)), None);
     assert_eq!(level(Err(super::denied("the records", "SELECT"))), Some(Unseen));
 }
 
