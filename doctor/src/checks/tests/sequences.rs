@@ -310,7 +310,7 @@ fn an_old_sequence_is_judged_by_its_recent_use() {
         let records = facts.creations.as_mut().unwrap().as_mut().unwrap();
         records.after.get_mut("orders").unwrap().at_us = NOW - 1461 * DAY;
         facts.daily_use.insert("orders".parse().unwrap(), daily_use);
-        facts.findings().first().map(|found| found.level)
+        facts.findings().into_iter().find(|found| found.id == "exhaustion").map(|found| found.level)
     };
 
     assert_eq!(level(Ok(600.0)), Some(Outage));
