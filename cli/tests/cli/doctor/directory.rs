@@ -64,6 +64,6 @@ fn stock_a_command_names_an_unwritable_directory_instead_of_a_crash() {
     set_permissions(env.path("watermarks"), Permissions::from_mode(0o555)).unwrap();
 
     let shown = run_unprivileged(&env, &["create", "orders"]);
-    assert_contains!(shown, "cannot write the watermark directory", "--- exit 1");
+    assert_contains!(shown, "cannot use the watermark directory", "--- exit 1");
     assert!(!shown.contains("lost writes"), "{shown}");
 }
