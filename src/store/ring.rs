@@ -110,6 +110,7 @@ impl Rows {
     }
 
     /// Returns the token of one of these rows.
+    #[cfg(feature = "cassandra")]
     pub(crate) fn sample(&self) -> Token {
         self.0.last().map_or(Token::MAX, |(_, last)| *last)
     }
