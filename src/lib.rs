@@ -153,7 +153,7 @@ pub mod __private {
         pub use crate::catalog::disk::disk_wait;
         pub use crate::catalog::in_service::{InService, list_in_service};
         pub use crate::catalog::inventory::{
-            known_names, list_lost, list_omitted, restore_creations,
+            created_names, known_names, list_lost, list_omitted, restore_creations,
         };
         pub use crate::catalog::moves::store_tag;
         pub use crate::catalog::per_key::unusable_keys;

@@ -163,8 +163,9 @@ async fn unrecorded_names(catalog: &Catalog) -> Result<BTreeSet<SequenceName>, E
     Ok(&watermarked - &created_names(catalog).await?)
 }
 
+/// Returns the names that have a creation record.
 #[boxed]
-pub(crate) async fn created_names(catalog: &Catalog) -> Result<BTreeSet<SequenceName>, Error> {
+pub async fn created_names(catalog: &Catalog) -> Result<BTreeSet<SequenceName>, Error> {
     let store = catalog.store.store();
     let read = |after: Option<_>| async move {
         catalog.retry(&|until| store.list_creations(after.as_ref(), PAGE_SIZE, until)).await

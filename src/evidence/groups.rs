@@ -41,7 +41,8 @@ impl Group<'_> {
 impl Extent {
     /// Returns a group for each replica set, or a single one if any two nodes may share rows.
     pub(crate) fn groups(self, nodes: &Nodes) -> Vec<Group<'_>> {
-        let (limit, rows) = (nodes.replicas.clamp(1, 2), Rows::all());
+        let limit = nodes.store_wide_limit();
+        let rows = Rows::all();
         let Some(ring) = nodes.ring.as_ref().filter(|_| self != Self::Cluster) else {
             let nodes = Cow::Owned(nodes.all.keys().copied().collect());
             return vec![Group { nodes, limit, rows }];

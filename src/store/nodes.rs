@@ -59,6 +59,11 @@ impl Nodes {
         self.all.keys().copied().filter(|id| self.is_silent(*id)).collect()
     }
 
+    /// Returns how many nodes that were down together count as a loss for the whole store (S24).
+    pub(crate) fn store_wide_limit(&self) -> usize {
+        self.replicas.clamp(1, 2)
+    }
+
     pub(crate) fn ring_checksum(&self) -> Option<Uuid> {
         self.ring.as_deref().map(Ring::checksum)
     }

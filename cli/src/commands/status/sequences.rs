@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::{Pages, Suggestion, admin};
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::SequenceName;
-use lamport_seq::store::StoreError;
 use serde_json::{Value, json};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::connection::Connection;
 use crate::context::Context;
@@ -15,7 +14,6 @@ use crate::lost_writes;
 
 /// How many stopped sequences the text names.
 const MAX_NAMES: usize = 3;
-const PAGE_SIZE: u32 = 1000;
 
 /// What is known about the sequences of a store.
 #[derive(Default)]
@@ -61,7 +59,7 @@ impl Sequences {
 
         // Clients refuse a row without a creation record. A creation writes the record first, so a
         // concurrent one cannot look like that.
-        self.stopped.extend(&self.in_service - &created_names(connection).await?);
+        self.stopped.extend(&self.in_service - &admin::created_names(&catalog).await?);
 
         // The listing can omit a sequence that has lost its row, its creation record or both.
         self.stopped.extend(catalog.list_missing().await?);
@@ -134,14 +132,4 @@ impl Sequences {
             ));
         }
     }
-}
-
-/// Returns the names that have a creation record.
-async fn created_names(connection: &Connection) -> Result<BTreeSet<SequenceName>, StoreError> {
-    let store = connection.store.store();
-    let deadline = Instant::now() + connection.timeout();
-    let read = |after: Option<SequenceName>| async move {
-        store.list_creations(after.as_ref(), PAGE_SIZE, deadline).await
-    };
-    Pages::new(read, |name| name).all().await.map(BTreeSet::from_iter)
 }
