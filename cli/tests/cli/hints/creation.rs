@@ -49,7 +49,8 @@ pub(super) fn live_full_table(case: &Case) {
 
         let is_per_key = name == "keyed";
         let definition = definition.map(|builder| builder.build().unwrap());
-        let (columns, definition) = (&shop.columns(columns), definition.as_ref());
+        let definition = definition.as_ref();
+        let columns = &shop.columns(columns);
         let recover = Suggestion::ContinueTable { name, columns, definition, is_per_key, has_gap };
         let output = message.clone() + &case.follow(env, &message, recover, &[NO_WAIT]);
         assert!(output.split_whitespace().count() < 200, "{output}");

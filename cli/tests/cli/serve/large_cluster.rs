@@ -152,7 +152,8 @@ impl Trial {
 
     /// Returns how often each sequence has skipped in one power loss.
     fn lose_power(&mut self, clients: Clients<'_>) -> BTreeMap<String, i64> {
-        let (all, on_both) = (self.issued.keys().cloned().collect(), self.on_both.clone());
+        let all = self.issued.keys().cloned().collect();
+        let on_both = self.on_both.clone();
         self.take(clients, &all);
         let before: BTreeMap<_, _> = all.iter().map(|it| (it.clone(), self.last(it))).collect();
 

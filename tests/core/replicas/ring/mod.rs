@@ -93,7 +93,8 @@ impl Large {
 
     /// Makes all nodes sync every 10 seconds from now on, like Cassandra by default.
     fn sync_periodically(&self) {
-        let (cluster, disks) = (self.cluster.clone(), self.disks.clone());
+        let cluster = self.cluster.clone();
+        let disks = self.disks.clone();
         tokio::spawn(async move {
             loop {
                 sleep(10 * SECOND).await;

@@ -25,7 +25,8 @@ impl Large {
     /// Returns whether the journal shows that all sequences have dealt with the start of `node`.
     fn has_recorded(&self, node: usize) -> bool {
         let state = self.cluster.state();
-        let (id, started) = (state.host_ids[node].to_string(), state.started[node].unwrap());
+        let id = state.host_ids[node].to_string();
+        let started = state.started[node].unwrap();
         let entries = state.tables.iter().flat_map(|tables| &tables.watermarks);
         entries
             .filter(|((_, name), _)| name.as_str() == id)
@@ -59,7 +60,8 @@ async fn s42_only_the_rows_of_both_crashed_nodes_skip_or_stop() {
 #[tokio::test(start_paused = true)]
 async fn s42_a_restart_beside_a_dead_node_affects_only_their_common_rows() {
     let large = Large::start(6, 3).await;
-    let (on_both, on_one) = (large.used_on(0).await, large.used_on(1).await);
+    let on_both = large.used_on(0).await;
+    let on_one = large.used_on(1).await;
     large.lose_power(&[0]);
     large.crash(&[1]).await;
 
@@ -144,7 +146,8 @@ async fn s42_one_missed_write_does_no_harm_with_four_or_more_replicas() {
 #[tokio::test(start_paused = true)]
 async fn s42_three_of_five_replicas_continue_after_a_skip_of_their_rows() {
     let large = Large::start(8, 5).await;
-    let (on_both, on_one) = (large.used_on(0).await, large.used_on(1).await);
+    let on_both = large.used_on(0).await;
+    let on_one = large.used_on(1).await;
     let (_server, sequences) = large.serve(large.cluster.connect(), &[&on_both, &on_one]).await;
 
     large.lose_power(&[0, 1]);

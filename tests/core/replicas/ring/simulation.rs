@@ -135,7 +135,8 @@ async fn simulate(seed: u64) -> (usize, usize) {
     large.sync_periodically();
 
     let is_mixed = seed % 3 == 2;
-    let (issued, is_healed) = Default::default();
+    let issued = Mutex::default();
+    let is_healed = AtomicBool::new(false);
     let run = Run { large, names, limit, is_mixed, issued, is_healed };
     let texts: Vec<_> = run.names.iter().map(String::as_str).collect();
     let mut servers = Vec::new();
@@ -160,7 +161,8 @@ async fn simulate(seed: u64) -> (usize, usize) {
 
 #[expect(clippy::print_stdout, reason = "a failure shows the seed")]
 fn simulate_all(seeds: std::ops::Range<u64>) {
-    let (mut skipped, mut spared) = (0, 0);
+    let mut skipped = 0;
+    let mut spared = 0;
     for seed in seeds {
         println!("seed {seed}");
         // A runtime of its own ends the tasks of each run.
