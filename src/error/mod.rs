@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use self::existing_table::ExistingTable;
 pub use self::lease::LeaseLoss;
+pub(crate) use self::stop::Advice;
 use self::stop::full_repair_hint;
 pub use self::stop::{Stop, StopCause};
 pub use self::store::{StoreError, StoreErrorKind};

@@ -4,6 +4,7 @@
 //! has lost writes. A *retired* sequence is one that was dropped, and a *plain write* is a write to
 //! the row without a condition.
 
+use std::fmt;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -31,7 +32,7 @@ pub struct Stop {
     /// The inconsistency that caused the stop.
     pub cause: StopCause,
     /// Advice for this particular case, such as the store's own recovery hint.
-    pub(crate) advice: Option<String>,
+    pub(crate) advice: Option<Advice>,
     /// The last known definition.
     pub(crate) definition: Option<Definition>,
     /// Whether this is a per-key sequence or one of its keys.
@@ -174,45 +175,64 @@ pub(crate) fn full_repair_hint(location: &str) -> Option<String> {
 /// issue duplicates.
 pub(crate) const STOP_ALL: &str = "stop all clients (some may still issue buffered IDs)";
 
+/// What the hint of a [`Stop`] says besides the general instructions for its cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Advice {
+    /// The sequence awaits a recovery, and has too few IDs left for a skip.
+    TooSmallToSkip,
+    /// The sequence was stopped together with all others (S39).
+    StoreWasRestored,
+    /// The evidence may come from a copy, but has been published all the same (S41).
+    MayShareScope,
+    /// The evidence may come from a clone, and has not been published.
+    MayBeClone,
+    /// The store's own hint.
+    FromStore(String),
+}
+
+impl fmt::Display for Advice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::TooSmallToSkip => {
+                "it is too small to skip ahead, so it stops whenever a crash or a restart of the \
+                 cluster may have lost writes"
+            }
+            Self::StoreWasRestored => {
+                "a client has stopped every sequence, because one of them shows that the whole \
+                 store has lost writes, as in a restore"
+            }
+            Self::MayShareScope => {
+                "If a host uses both a store and a copy of it, also give the copy its own \
+                 `--watermark-scope`"
+            }
+            Self::MayBeClone => {
+                "The evidence comes from other tables with the same names; if one store is a clone \
+                 of the other, give the clone its own `--watermark-scope` instead"
+            }
+            Self::FromStore(hint) => hint,
+        })
+    }
+}
+
 impl Stop {
-    /// The advice for a sequence that awaits a recovery, and has too few IDs left for a skip.
-    pub(crate) const TOO_SMALL_TO_SKIP: &str = "it is too small to skip ahead, so it stops whenever a \
-        crash or a restart of the cluster may have lost writes";
-
-    /// The advice for a sequence that was stopped together with all others (S39).
-    pub(crate) const STORE_WAS_RESTORED: &str = "a client has stopped every sequence, because one \
-        of them shows that the whole store has lost writes, as in a restore";
-
-    /// The advice for evidence that may come from a copy, but has been published all the same (S41).
-    pub(crate) const MAY_SHARE_SCOPE: &str = "If a host uses both a store and a copy of it, also \
-        give the copy its own `--watermark-scope`";
-
     /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
-        // Unlike other advice, these two explain why the sequence has stopped, so they come first.
-        if self.advice.as_deref() == Some(Self::STORE_WAS_RESTORED) {
-            return format!(
-                "{}; {}. {}",
-                Self::STORE_WAS_RESTORED,
-                self.remedy(),
-                Self::MAY_SHARE_SCOPE
-            );
-        }
-        if self.advice.as_deref() == Some(Self::TOO_SMALL_TO_SKIP) {
-            return format!(
-                "{}; {}. Afterward, {} shows how to prevent the next stop",
-                Self::TOO_SMALL_TO_SKIP,
-                self.remedy(),
-                Suggestion::Doctor
-            );
-        }
-
-        // `remedy` gives the general instructions for the cause, and `advice` is specific to this
-        // stop. The remedy for a file that is gone already includes the advice.
+        let remedy = self.remedy();
         let remedy = match (&self.advice, &self.cause) {
-            (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
+            // These two explain why the sequence has stopped, so they come first.
+            (Some(reason @ Advice::StoreWasRestored), _) => {
+                return format!("{reason}; {remedy}. {}", Advice::MayShareScope);
+            }
+            (Some(reason @ Advice::TooSmallToSkip), _) => {
+                return format!(
+                    "{reason}; {remedy}. Afterward, {} shows how to prevent the next stop",
+                    Suggestion::Doctor
+                );
+            }
+            // The remedy for a file that is gone already includes the advice.
+            (None, _) | (_, StopCause::Gone(_)) => remedy,
             (Some(advice), cause) if cause.is_loss() || *cause == StopCause::Retired => {
-                format!("{}. {advice}", self.remedy())
+                format!("{remedy}. {advice}")
             }
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
         };

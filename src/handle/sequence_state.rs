@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use uuid::Uuid;
 
-use crate::error::{Error, Stop, StopCause};
+use crate::error::{Advice, Error, Stop, StopCause};
 use crate::evidence::WatermarkState;
 use crate::recording::SharedRecording;
 use crate::runtime::atomic::{AtomicU64, CachePadded, Ordering};
@@ -229,7 +229,7 @@ impl SequenceState {
     }
 
     /// Like [`describe`](Self::describe), with advice that replaces the usual hint.
-    pub(crate) fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
+    pub(crate) fn describe_with_hint(&self, cause: StopCause, advice: Option<Advice>) -> Arc<Stop> {
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
         let is_per_key = self.is_per_key.load(Ordering::Relaxed);
         Arc::new(Stop {
@@ -249,7 +249,7 @@ impl SequenceState {
     }
 
     /// Like [`stop`](Self::stop), with advice that replaces the usual hint.
-    pub(crate) fn stop_with(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
+    pub(crate) fn stop_with(&self, cause: StopCause, advice: Option<Advice>) -> Arc<Stop> {
         let mut is_first = false;
         let stop = self.stop.get_or_init(|| {
             is_first = true;
@@ -273,7 +273,8 @@ impl SequenceState {
                 return Error::Refused { location: self.location.clone(), source: error };
             }
         };
-        Error::Stopped(self.stop_with(cause, error.hint().map(str::to_owned)))
+        let advice = error.hint().map(|hint| Advice::FromStore(hint.to_owned()));
+        Error::Stopped(self.stop_with(cause, advice))
     }
 
     /// Checks a SERIAL read against the position captured when it was `sent`, then raises the

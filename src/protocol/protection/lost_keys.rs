@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::position::CLONE_ADVICE;
-use crate::error::{Error, Stop, StopCause};
+use crate::error::{Advice, Error, Stop, StopCause};
 use crate::evidence::{KeyWatermark, RecentKey};
 use crate::handle::SequenceState;
 use crate::protocol::replicas::soon;
@@ -47,7 +46,7 @@ impl Protocol {
         let Some(cause) = escalated(&stop) else { return stop.into() };
 
         // Keep the key's furthest state for publishing, unless it may be that of a clone.
-        let may_be_clone = stop.advice.as_deref() == Some(CLONE_ADVICE);
+        let may_be_clone = stop.advice == Some(Advice::MayBeClone);
         let mut known = key.watermarks.evidence();
         known.extend(key.row().map(|row| DurableWatermark::new(row, uuid::Uuid::nil())));
         if cause.is_loss()
@@ -101,7 +100,7 @@ impl Protocol {
             join_all(checks).await.into_iter().zip(&keys)
         {
             if let Some(cause) = cause? {
-                let advice = may_be_clone.then(|| CLONE_ADVICE.to_owned());
+                let advice = may_be_clone.then_some(Advice::MayBeClone);
                 return Ok(Some((key.clone(), self.state.describe_with_hint(cause, advice))));
             }
         }

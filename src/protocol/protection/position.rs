@@ -13,15 +13,11 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::Opened;
-use crate::error::{Error, Stop, StopCause};
+use crate::error::{Advice, Error, Stop, StopCause};
 use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkKind, WatermarkReport};
 use crate::protocol::{Answer, IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::Row;
-
-/// Added to the hint of a stop whose evidence was not published, because only then does it work.
-pub(super) const CLONE_ADVICE: &str = "The evidence comes from other tables with the same names; \
-    if one store is a clone of the other, give the clone its own `--watermark-scope` instead";
 
 /// A row and the result of comparing it with the evidence.
 #[derive(Debug)]
@@ -163,15 +159,15 @@ impl Protocol {
                 && ahead().any(|found| found.origin.kind != WatermarkKind::Store));
 
         let advice = if may_be_clone {
-            Some(CLONE_ADVICE)
+            Some(Advice::MayBeClone)
         } else if is_from_outside && self.store.replicas().is_some() {
-            Some(Stop::MAY_SHARE_SCOPE)
+            Some(Advice::MayShareScope)
         } else if verdict == Verdict::InDoubt && evidence.decisions.show_restore() {
-            Some(Stop::STORE_WAS_RESTORED)
+            Some(Advice::StoreWasRestored)
         } else if cause == StopCause::AwaitingRecovery
             && row.is_some_and(|row| self.is_too_small_to_skip(row))
         {
-            Some(Stop::TOO_SMALL_TO_SKIP)
+            Some(Advice::TooSmallToSkip)
         } else {
             None
         };
@@ -179,7 +175,7 @@ impl Protocol {
         // A drop or an unfinished recovery concerns all keys, so the stop names the whole sequence.
         let is_decision = matches!(verdict, Verdict::DropLost | Verdict::InDoubt);
         let state = if is_decision { &self.root().state } else { &self.state };
-        Some(state.describe_with_hint(cause, advice.map(str::to_owned)))
+        Some(state.describe_with_hint(cause, advice))
     }
 
     fn is_too_small_to_skip(&self, row: &Row) -> bool {
