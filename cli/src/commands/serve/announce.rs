@@ -47,12 +47,12 @@ pub(super) fn announce(
     Ok(())
 }
 
-/// Picks a sequence name that needs no quoting in any of the example commands.
+/// Picks a sequence name that needs no quoting in any of the example commands, or a placeholder.
 fn example<'a>(mut names: impl Iterator<Item = &'a SequenceName>) -> &'a str {
     let is_plain = |name: &&SequenceName| {
         name.as_str().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
     };
-    names.find(is_plain).map_or("orders", SequenceName::as_str)
+    names.find(is_plain).map_or("NAME", SequenceName::as_str)
 }
 
 /// Returns the IP address that a local client should connect to.
