@@ -16,7 +16,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: init
-          image: lseq:0.1.8
+          image: lseq:0.1.9
           args:
             - init
             # If you set LSEQ_WATERMARK_STORE, use --protection=independent.

@@ -33,7 +33,7 @@ spec:
             matchLabels: {app: lseq}
       containers:
         - name: lseq
-          image: lseq:0.1.8
+          image: lseq:0.1.9
           args:
             - serve
             # The servers follow the protection that kubernetes-init.yaml chooses. This option is

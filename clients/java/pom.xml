@@ -4,7 +4,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq</artifactId>
-  <version>0.1.8</version>
+  <version>0.1.9</version>
 
   <name>lamport-seq</name>
   <description>Unique integer IDs from lseq serve</description>

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use crate::{cargo, exec, paths};
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "411c854b";
+const LAST_RELEASE: &str = "02feff46";
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Check {
