@@ -91,8 +91,8 @@ fn real_time_exceeding_the_drain_timeout_warns_even_with_quiet() {
 #[ignore = "real-time: waits for a lease to expire"]
 fn real_time_draining_ends_when_the_lease_expires() {
     let env = ready();
-    let (host, child) =
-        leave_running(&env, &["--ttl", "3s", "--drain-timeout", "1h"], "exec sleep 600");
+    let options = [SHORT_TTL, ["--drain-timeout", "1h"]].concat();
+    let (host, child) = leave_running(&env, &options, "exec sleep 600");
     let store = env.execute("BEGIN IMMEDIATE");
     wait_until("the background process is killed", || !is_running(child));
     drop(store);

@@ -16,8 +16,9 @@ use rustix::process::Signal;
 
 use crate::env::{TestEnv, finish, signal, wait_until};
 
-/// The minimum TTL, for tests that wait for expiry.
-const SHORT_TTL: [&str; 2] = ["--ttl", "3s"];
+/// A TTL for tests that wait for expiry. With the minimum, a slow renewal could lose the lease
+/// before the test has injected its fault.
+const SHORT_TTL: [&str; 2] = ["--ttl", "9s"];
 /// A TTL that outlasts the test, for cases where expiry could mask a bug.
 const LONG_TTL: [&str; 2] = ["--ttl", "10m"];
 

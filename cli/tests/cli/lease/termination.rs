@@ -85,10 +85,9 @@ fn real_time_losing_the_lease_kills_child_processes() {
 /// `killall -9 lseq` kills the guard too.
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "real-time: waits for a lease to expire"]
-fn real_time_job_dies_with_lseq_even_without_the_guard() {
+fn job_dies_with_lseq_even_without_the_guard() {
     let env = ready();
-    let host = Host::started(&env, "a", &SHORT_TTL, WORK);
+    let host = Host::started(&env, "a", &LONG_TTL, WORK);
     let command = host.command(&env);
     let guard: Vec<i32> =
         children(host.lseq.id()).into_iter().filter(|id| *id != command).collect();
@@ -102,11 +101,10 @@ fn real_time_job_dies_with_lseq_even_without_the_guard() {
 /// Regression: `pkill -USR1 lseq`, intended as a reload, silently killed the guard.
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "real-time: waits for a lease to expire"]
-fn real_time_guard_survives_catchable_signals() {
+fn guard_survives_catchable_signals() {
     let env = ready();
     // Without the guard, the shell would die with `lseq` but its child would survive.
-    let host = Host::started(&env, "a", &SHORT_TTL, SHELL_AND_PROGRAM);
+    let host = Host::started(&env, "a", &LONG_TTL, SHELL_AND_PROGRAM);
     let (shell, program) = (host.command(&env), number(&env, "program").unwrap());
     let guard = children(host.lseq.id()).into_iter().find(|id| *id != shell).unwrap();
     for number in [
