@@ -2,12 +2,15 @@
 
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 
 use crate::exec::{self, Group};
-use crate::{cargo, out};
+use crate::out;
+
+/// Ends a step that hangs. A whole suite may have to be built, and then run on a slow server.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// Runs a command and fails unless it succeeds.
 pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
@@ -28,7 +31,7 @@ fn run_and_count(command: &mut Command) -> anyhow::Result<usize> {
     let mut group = Group::spawn(command.stdout(Stdio::piped()))?;
     let stdout = group.child().stdout.take().context("no stdout")?;
     let reader = std::thread::spawn(move || summarize(stdout, std::io::stdout()));
-    let status = group.wait(cargo::BUILD_TIMEOUT)?;
+    let status = group.wait(TIMEOUT)?;
     let Summary { passed, failures } =
         reader.join().ok().context("cannot read the command's output")??;
     ensure!(status.success(), "`{line}` failed with {status}{failures}");
