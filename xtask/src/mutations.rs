@@ -1,5 +1,6 @@
 //! `cargo xtask check mutations`: introduces one bug at a time and checks that the tests catch it.
 
+mod fail_fast;
 mod sources;
 
 use std::collections::BTreeSet;
@@ -216,8 +217,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let chosen: Vec<_> = MUTATIONS.into_iter().filter(|(name, _)| is_chosen(name)).collect();
     let sources = Sources::copy()?;
     judge(&chosen, options.seeds, |bug, by, seeds| match bug {
-        Some(bug) => sources.with(bug, |sources| by.run(sources, seeds)),
-        None => by.run(&sources, seeds),
+        Some(bug) => sources.with(bug, |sources| by.run(sources, Some(bug), seeds)),
+        None => by.run(&sources, None, seeds),
     })
 }
 
@@ -268,8 +269,13 @@ fn judge(
 }
 
 impl CaughtBy {
-    /// Runs the suite and returns its first failure, if any.
-    fn run(self, sources: &Sources, seeds: u32) -> anyhow::Result<Option<Failure>> {
+    /// Runs the suite on `sources`, which contain `bug`, and returns its first failure.
+    fn run(
+        self,
+        sources: &Sources,
+        bug: Option<&str>,
+        seeds: u32,
+    ) -> anyhow::Result<Option<Failure>> {
         match self {
             Self::Simulation => simulate(sources, &[], seeds),
             Self::RollbackSimulation => simulate(sources, &["--rollbacks"], seeds),
@@ -277,25 +283,7 @@ impl CaughtBy {
             Self::CrashSimulation => simulate(sources, &["--crashes"], seeds),
             Self::ClaimSimulation => simulate(sources, &["--claims"], seeds),
             Self::LeaseSimulation => simulate(sources, &["--leases"], seeds),
-            // The examples are not built here, so their tests would fail without any mutation.
-            Self::RuleTests => test(
-                sources,
-                &[
-                    "lamport-seq",
-                    "--package=lamport-seq-simulate",
-                    "--test=core",
-                    "--test=simulate",
-                    "--",
-                    "--include-ignored",
-                    "--skip=examples::",
-                    // These take too long without optimization.
-                    "--skip=simulation::the_same_seed",
-                    "--skip=simulation::simulations_cover",
-                    "--skip=lease_simulations",
-                    "--skip=s42_further_seeds",
-                    "--skip=memory::a_",
-                ],
-            ),
+            Self::RuleTests => rule_tests(sources, bug),
             Self::ChangeTests => test(sources, &["lamport-seq", "--lib", "recovery::change"]),
             Self::StatementTests => test(sources, &["lamport-seq", "--lib", "store::cql"]),
             Self::AnalysisTests => {
@@ -326,6 +314,34 @@ fn violation(printed: &str) -> Option<Failure> {
     let line = printed.lines().find(|line| line.starts_with("seed "))?;
     let seed = line.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?;
     Some(Failure { description: line.chars().take(150).collect(), seed: Some(seed.parse().ok()?) })
+}
+
+/// Runs the safety rule tests, and returns the first failing test, if any.
+fn rule_tests(sources: &Sources, bug: Option<&str>) -> anyhow::Result<Option<Failure>> {
+    let all = [
+        "lamport-seq",
+        "--package=lamport-seq-simulate",
+        "--test=core",
+        "--test=simulate",
+        "--",
+        "--include-ignored",
+        // The examples are not built here, so their tests would fail without any mutation.
+        "--skip=examples::",
+        // These take too long without optimization.
+        "--skip=simulation::the_same_seed",
+        "--skip=simulation::simulations_cover",
+        "--skip=lease_simulations",
+        "--skip=s42_further_seeds",
+        "--skip=memory::a_",
+    ];
+
+    // The first word of a mutation's name is its topic, and tests on that topic usually catch it.
+    if let Some((topic, _)) = bug.and_then(|bug| bug.split_once('-'))
+        && let Some(failure) = test(sources, &[&all[..], &[topic]].concat())?
+    {
+        return Ok(Some(failure));
+    }
+    test(sources, &all)
 }
 
 /// Runs migration tests and returns the first failing test, if any.
@@ -365,20 +381,11 @@ fn test(sources: &Sources, arguments: &[&str]) -> anyhow::Result<Option<Failure>
     first_failure(sources.cargo("test"), arguments)
 }
 
-/// Runs `cargo test` and returns the first failing test, if any. `arguments` starts with the
-/// package.
+/// Runs `cargo test` until a test fails, and returns that test. `arguments` starts with the package.
 fn first_failure(mut command: Command, arguments: &[&str]) -> anyhow::Result<Option<Failure>> {
     command.args(["--quiet", "--all-features", "--package"]).args(arguments);
-    let output = command.output().context("cannot run cargo")?;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let named = printed.lines().skip_while(|line| *line != "failures:").find_map(|line| {
-        line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" stdout ----"))
-    });
-    match named {
-        _ if output.status.success() => Ok(None),
-        Some(test) => Ok(Some(Failure { description: format!("test {test}"), seed: None })),
-        None => bail!("{}", String::from_utf8_lossy(&output.stderr)),
-    }
+    let failed = fail_fast::run(&mut command)?;
+    Ok(failed.map(|test| Failure { description: format!("test {test}"), seed: None }))
 }
 
 #[cfg(test)]
