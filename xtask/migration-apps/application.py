@@ -88,13 +88,11 @@ class Application:
     # The sequences that customers and purchases take their IDs from, by the names in the plan.
     sequences: tuple[str, str]
     # The options of `discover` that say where the IDs come from.
-    answers: list[str]
-    # The tables that only the framework inserts into.
-    framework_tables: list[str]
+    answers: tuple[str, ...] = ()
 
-    def install(self, database: str, **environment: str) -> None:
+    def install(self, database: str) -> None:
         """Creates the tables that are missing from `database`."""
-        environment = {**os.environ, **self.environment, **environment, "DATABASE_URL": database}
+        environment = {**os.environ, **self.environment, "DATABASE_URL": database}
         subprocess.run(self.install_command, env=environment, check=True, timeout=TIMEOUT)
 
     @contextlib.contextmanager

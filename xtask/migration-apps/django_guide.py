@@ -31,11 +31,11 @@ from urllib.parse import urlsplit
 import pymysql
 
 from application import TIMEOUT, Application, Failure, Release
-from guide import MEASURE
 from migration import Migration, psql
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+MEASURE = ("--measure", "1s")
 DATABASES = ["postgres", "mariadb", "mysql", "sqlite"]
 CHECK = ("check", "--deploy", "--tag", "lseq")
 
@@ -72,8 +72,6 @@ def build(directory: Path) -> Application:
         run_command=["sh", "-c", f'exec "$0" {directory}/"$1"/sell.py', sys.executable],
         environment={"PYTHONPATH": str(ROOT / "clients/python/src")},
         sequences=("shop_order", "shop_order"),
-        answers=[],
-        framework_tables=[],
     )
 
 

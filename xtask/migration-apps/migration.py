@@ -71,9 +71,9 @@ class Migration(contextlib.ExitStack):
             url = urlsplit(self._postgres)._replace(path=name).geturl()
         return url
 
-    def start(self, name: str, database: str | None = None) -> Release:
-        """Starts a release, which stores its rows in the source unless told otherwise."""
-        running = self.application.start(name, database or self.source, self._server)
+    def start(self, name: str) -> Release:
+        """Starts a release, which stores its rows in the source."""
+        running = self.application.start(name, self.source, self._server)
         self._releases.append(self.enter_context(running))
         return self._releases[-1]
 

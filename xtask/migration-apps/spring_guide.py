@@ -135,8 +135,7 @@ def build(directory: Path, boot: str, postgres: str) -> Application:
             "LSEQ_TIMEOUT": "1m",
         },
         sequences=("customer", "invoice"),
-        answers=(ignore_batch.strip() + ("" if boot == "4" else ",batch_job_seq")).split(),
-        framework_tables=[],
+        answers=tuple((ignore_batch.strip() + ("" if boot == "4" else ",batch_job_seq")).split()),
     )
 
 

@@ -78,8 +78,6 @@ def build(project: Path) -> Application:
         run_command=[],
         environment={},
         sequences=("", ""),
-        answers=[],
-        framework_tables=[],
     )
 
 

@@ -22,8 +22,6 @@ pub(crate) enum Check {
     Python(Arguments),
     /// Run a slow test of the Python client (matrix|outage LSEQ, or fuzz)
     PythonTools(Arguments),
-    /// Migrate a Hibernate and a Django application while they write (LSEQ)
-    MigrationApps(Arguments),
     /// Migrate a Django application with the manual's commands (LSEQ)
     DjangoGuide(Arguments),
     /// Migrate a whole Wagtail site with the manual's commands (LSEQ)
@@ -72,7 +70,6 @@ impl Check {
             Self::JavaFailover(given) => (script("clients/java/failover"), given),
             Self::Python(given) => (script("clients/python/check"), given),
             Self::PythonTools(given) => (script("clients/python/tools/run"), given),
-            Self::MigrationApps(given) => (python("xtask/migration-apps/run.py"), given),
             Self::DjangoGuide(given) => (python("xtask/migration-apps/django_guide.py"), given),
             Self::SpringGuide(given) => (python("xtask/migration-apps/spring_guide.py"), given),
             Self::WagtailGuide(given) => (python("xtask/migration-apps/wagtail_guide.py"), given),

@@ -1,1 +1,0 @@
-"""Three releases of a Django application."""
