@@ -31,6 +31,8 @@ pub(super) struct Health {
     recovered: Option<Instant>,
     /// When the latest heartbeat began, if it has succeeded.
     succeeded: Option<Instant>,
+    /// Until when heartbeats are optional.
+    paused_until: Option<Instant>,
 }
 
 impl StoreHandle {
@@ -56,6 +58,17 @@ impl StoreHandle {
             (Some(_), Ok(())) => tracing::warn!("the databases respond again"),
             _ => {}
         }
+    }
+
+    /// Notes that the store has just responded, and that a reservation waits at least `until` then.
+    pub(crate) fn pause_heartbeats(&self, until: Instant) {
+        lock(&self.0.health).paused_until = Some(until);
+    }
+
+    /// Returns whether the next heartbeat can be left out. Only a heartbeat can end an outage.
+    pub(crate) fn are_heartbeats_paused(&self) -> bool {
+        let health = lock(&self.0.health);
+        health.outage.is_none() && health.paused_until > Some(Instant::now())
     }
 
     /// Returns the current outage. A handle that sends no heartbeats knows of none.

@@ -15,7 +15,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{self, Arc, OnceLock};
+use std::sync::{self, Arc};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Semaphore};
@@ -76,9 +76,6 @@ struct Inner {
     id_columns: IdColumns,
     guard: Guard,
     recoveries: Recoveries,
-    created: Instant,
-    /// How long it took to connect before that, if known.
-    connect_time: OnceLock<Duration>,
     restore: Mutex<Restore>,
     recover: Recover,
     tasks: Tasks,
@@ -160,8 +157,6 @@ impl StoreHandle {
                 id_columns,
                 recoveries: Recoveries::new(clock.clone()),
                 restore: Mutex::default(),
-                created: Instant::now(),
-                connect_time: OnceLock::new(),
                 recover,
                 tasks,
                 health: sync::Mutex::default(),
@@ -459,15 +454,6 @@ impl StoreHandle {
         let mut watches = lock(&self.0.watches);
         let now = self.0.clock.elapsed();
         watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
-    }
-
-    /// Returns the time since the client began to connect.
-    pub(crate) fn age(&self) -> Duration {
-        self.0.created.elapsed() + self.0.connect_time.get().copied().unwrap_or_default()
-    }
-
-    pub(crate) fn set_connect_time(&self, time: Duration) {
-        self.0.connect_time.get_or_init(|| time);
     }
 
     /// Returns the clock that times leases.

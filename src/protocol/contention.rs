@@ -1,21 +1,23 @@
 //! Notices that other clients write the same row, and reports them as the cause of a failure.
 
+use std::future::pending;
+use std::pin::pin;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use futures_util::future::select;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Protocol;
+use super::place::ListClock;
 use crate::error::{CONTENTION_HINT, Error};
 use crate::runtime::{Tag, lock};
-use crate::store::{Row, StoreError, Ticket};
+use crate::store::StoreError;
 
 /// How long a client expects contention after the last sign of it. The last winner meets no
 /// conflict, and would otherwise keep writing ahead of those who wait.
 const MEMORY: Duration = Duration::from_secs(5);
-/// How long a slow waiting list may delay the opening of a sequence.
-const LOOK_TIMEOUT: Duration = Duration::from_millis(250);
 /// A key is busy if its client pauses for less than this between two reservations.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 /// The longest that contention can delay a transaction. Cassandra gives up after at most 1.8 s by
@@ -37,6 +39,8 @@ pub(super) struct Contention {
 
 #[derive(Debug, Default)]
 struct State {
+    /// The clock for the client's first ticket, until it takes that.
+    first_clock: Option<ListClock>,
     /// When another client was last seen writing or waiting.
     other_client: Option<Instant>,
     last_attempt: Option<Instant>,
@@ -73,7 +77,16 @@ impl Contention {
         lock(&self.state).other_client = Some(Instant::now());
     }
 
-    /// Returns whether the client should wait for a turn before it writes.
+    /// Returns whether the client has yet to take the ticket for its first reservation.
+    pub(super) fn is_starting(&self) -> bool {
+        lock(&self.state).first_clock.is_some()
+    }
+
+    pub(super) fn take_first_clock(&self) -> Option<ListClock> {
+        lock(&self.state).first_clock.take()
+    }
+
+    /// Returns whether other clients seem to be writing the row.
     pub(super) fn is_expected(&self) -> bool {
         let state = lock(&self.state);
         // Many clients use a key, but rarely at once, so one conflict only shows an outdated value.
@@ -89,35 +102,29 @@ fn is_within(period: Duration, event: Option<Instant>) -> bool {
 }
 
 impl Protocol {
+    /// Runs `open`, and meanwhile prepares a ticket for the first reservation. Clients that start
+    /// together have seen no sign of each other yet, and would all write at once.
+    pub(crate) async fn start_with<T>(
+        &self,
+        open: impl Future<Output = T>,
+        deadline: Instant,
+    ) -> T {
+        let read_clock = async {
+            if let Some(list) = self.store.waiting_list() {
+                let clock = ListClock::read(list, self.name(), deadline).await;
+                lock(&self.contention.state).first_clock = clock.ok();
+            }
+            // A slow list must not delay the opening.
+            pending().await
+        };
+        select(pin!(read_clock), pin!(open)).await.factor_first().0
+    }
+
     /// Records that the attempt `node` has changed the row since this client last saw it.
     pub(super) fn note_write(&self, node: Uuid) {
         if !node.is_nil() && Tag::of(node) != self.rng.tag() {
             self.contention.note_other_client();
         }
-    }
-
-    /// Makes even the first write wait for a turn if `row` was written while this client was
-    /// starting, or if others are waiting for it. A wrong clock can only add or omit that wait.
-    pub(super) async fn look_for_other_clients(&self, row: &Row, deadline: Instant) {
-        let Some(written_us) = row.written.and_then(|written| written.value_us) else { return };
-        let written = Duration::from_micros(written_us.try_into().unwrap_or(0));
-        let age = self.handle.clock().time_of_day().abs_diff(written);
-        if age >= MEMORY || row.timestamp.node.is_nil() {
-            return;
-        }
-
-        // A command in a loop sees only its predecessor's write, and would pass the line each time.
-        if age < self.handle.age() || self.has_waiting_client(written, deadline).await {
-            self.note_write(row.timestamp.node);
-        }
-    }
-
-    /// Returns whether the latest ticket was still valid when the row was `written`.
-    async fn has_waiting_client(&self, written: Duration, deadline: Instant) -> bool {
-        let Some(list) = self.store.waiting_list() else { return false };
-        let end = Ticket { arrival: written + MEMORY, expiry: Duration::ZERO };
-        let latest = timeout(LOOK_TIMEOUT, list.read_earlier(self.name(), end, 1, deadline)).await;
-        matches!(latest, Ok(Ok(tickets)) if tickets.iter().any(|ticket| ticket.expiry > written))
     }
 
     /// Returns the error for a reservation that other clients are holding up, if they are.

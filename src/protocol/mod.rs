@@ -217,8 +217,11 @@ impl Protocol {
 
             // Only a client that is ready to write joins the line, or it would hold up the others.
             if turn.needs_place() {
-                old = Start::known(turn.wait(old.row, &mut retry).await?);
-                continue;
+                let latest = turn.wait(old.row, &mut retry).await?;
+                if self.contention.is_expected() {
+                    old = Start::known(latest);
+                    continue;
+                }
             }
 
             // 3 to 6. Write with a new UUID, so that no other write can pass for this one (S2).

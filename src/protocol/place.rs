@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{join, try_join};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Protocol;
@@ -14,11 +14,15 @@ use super::retry::halfway_to;
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::{StoreError, Ticket, WaitingList};
+use crate::values::SequenceName;
 
 /// How long a ticket is valid after it was written, which also limits the length of a turn.
 const LIFETIME: Duration = Duration::from_secs(3);
 /// How often a waiting client renews its ticket.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
+/// With this many clients ahead, a client sends no heartbeats. In a long line, they would take more
+/// of the cluster's capacity than the polls do.
+const FAR_BACK: u32 = 16;
 /// The most tickets that one poll reads. A client with that many ahead needs no exact count.
 const MAX_TICKETS: u32 = 64;
 /// The lowest estimate of the length of a turn.
@@ -28,13 +32,38 @@ const MAX_PACE: Duration = Duration::from_millis(40);
 /// How long a reservation may be held up by a request that ends a ticket.
 const END_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// A reading of the list's clock, so that this host's time of day does not matter.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ListClock {
+    reading: Duration,
+    read_at: Instant,
+}
+
+impl ListClock {
+    pub(super) async fn read(
+        list: &dyn WaitingList,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Self, StoreError> {
+        let reading = list.read_clock(name, halfway_to(deadline)).await?;
+        Ok(Self { reading, read_at: Instant::now() })
+    }
+
+    fn now(self) -> Duration {
+        self.reading.saturating_add(self.read_at.elapsed())
+    }
+}
+
 /// One ticket of this client.
 pub(super) struct Place<'a> {
     protocol: &'a Protocol,
     list: &'a dyn WaitingList,
+    clock: ListClock,
     ticket: Ticket,
     /// The time of arrival on the local clock.
     arrived: Instant,
+    /// When the ticket must be written next.
+    renew_at: Instant,
     /// The number of valid tickets ahead, at the latest poll and at most.
     ahead: u32,
     most_ahead: u32,
@@ -42,24 +71,19 @@ pub(super) struct Place<'a> {
 
 impl<'a> Place<'a> {
     /// Chooses the place at the end of the list. Other clients see it once the wait begins.
-    pub(super) async fn last(
+    pub(super) fn last(
         protocol: &'a Protocol,
         list: &'a dyn WaitingList,
-        deadline: Instant,
-    ) -> Result<Self, StoreError> {
-        let arrival = list.read_clock(protocol.name(), halfway_to(deadline)).await?;
-        let ticket = Ticket { arrival, expiry: Duration::ZERO };
-        Ok(Self { protocol, list, ticket, arrived: Instant::now(), ahead: 0, most_ahead: 0 })
-    }
-
-    /// Returns the time on the list's clock, so that this host's time of day does not matter.
-    fn now(&self) -> Duration {
-        self.ticket.arrival.saturating_add(self.arrived.elapsed())
+        clock: ListClock,
+    ) -> Self {
+        let ticket = Ticket { arrival: clock.now(), expiry: Duration::ZERO };
+        let now = Instant::now();
+        Self { protocol, list, clock, ticket, arrived: now, renew_at: now, ahead: 0, most_ahead: 0 }
     }
 
     /// Returns whether other clients are still waiting for this one.
     pub(super) fn is_held(&self) -> bool {
-        self.now() < self.ticket.expiry
+        self.clock.now() < self.ticket.expiry
     }
 
     /// Waits until nobody is ahead, and returns whether that was in time to write by `deadline`.
@@ -83,7 +107,12 @@ impl<'a> Place<'a> {
 
         while self.ahead > ahead && Instant::now() < give_up_at {
             self.protocol.contention.note_other_client();
-            sleep_until(give_up_at.min(Instant::now() + self.pause())).await;
+
+            let next_poll = give_up_at.min(self.renew_at).min(Instant::now() + self.pause());
+            if self.ahead >= FAR_BACK {
+                self.protocol.handle.pause_heartbeats(next_poll);
+            }
+            sleep_until(next_poll).await;
             self.poll(deadline).await?;
         }
         Ok(())
@@ -94,23 +123,25 @@ impl<'a> Place<'a> {
         let turns_seen = self.most_ahead - self.ahead;
         let pace = (self.arrived.elapsed() / (turns_seen + 1)).clamp(MIN_PACE, MAX_PACE);
         // The current turn may be almost over, whereas the others have yet to begin.
-        (pace / 4 + pace * (self.ahead - 1) * 3 / 4).min(RENEWAL_INTERVAL)
+        pace / 4 + pace * (self.ahead - 1) * 3 / 4
     }
 
     /// Writes the ticket if that is due, and counts the clients ahead.
     #[boxed]
     async fn poll(&mut self, deadline: Instant) -> Result<(), StoreError> {
         let name = self.protocol.name();
-        let expiry = self.now().saturating_add(LIFETIME);
-        if expiry.saturating_sub(self.ticket.expiry) >= RENEWAL_INTERVAL {
-            self.ticket.expiry = expiry;
-            self.list.write_ticket(name, self.ticket, deadline).await?;
-        }
-
-        let earlier = self.list.read_earlier(name, self.ticket, MAX_TICKETS, deadline).await?;
+        let read = self.list.read_earlier(name, self.ticket, MAX_TICKETS, deadline);
+        let earlier = if Instant::now() >= self.renew_at {
+            self.renew_at = Instant::now() + RENEWAL_INTERVAL;
+            self.ticket.expiry = self.clock.now().saturating_add(LIFETIME);
+            try_join(self.list.write_ticket(name, self.ticket, deadline), read).await?.1
+        } else {
+            read.await?
+        };
 
         // An expiry far in the future comes from a wrong clock or a damaged ticket.
-        let valid = self.now()..self.now().saturating_add(2 * LIFETIME);
+        let now = self.clock.now();
+        let valid = now..now.saturating_add(2 * LIFETIME);
         self.ahead = earlier.iter().map(|other| u32::from(valid.contains(&other.expiry))).sum();
         self.most_ahead = self.most_ahead.max(self.ahead);
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::place::Place;
+use super::place::{ListClock, Place};
 use super::{Protocol, Retry, hinted};
 use crate::error::Error;
 use crate::runtime::boxed;
@@ -36,7 +36,9 @@ impl<'a> Turn<'a> {
 
     /// Returns whether the client must join the line before it writes.
     pub(super) fn needs_place(&self) -> bool {
-        self.list.is_some() && self.place.is_none() && self.protocol.contention.is_expected()
+        let contention = &self.protocol.contention;
+        let may_have_rivals = contention.is_starting() || contention.is_expected();
+        self.list.is_some() && self.place.is_none() && may_have_rivals
     }
 
     /// Records a write that `took` this long to conflict or time out.
@@ -52,7 +54,7 @@ impl<'a> Turn<'a> {
     #[boxed]
     pub(super) async fn wait(&mut self, row: Row, retry: &mut Retry) -> Result<Row, Error> {
         let protocol = self.protocol;
-        if !protocol.contention.is_expected() {
+        if !protocol.contention.is_expected() && !self.needs_place() {
             return Ok(row);
         }
 
@@ -61,6 +63,10 @@ impl<'a> Turn<'a> {
             self.list = None;
             true
         });
+        // A starting client that has found the line empty is alone.
+        if may_write && !protocol.contention.is_expected() {
+            return Ok(row);
+        }
         if !self.backoff.is_zero() {
             sleep(self.backoff.min(retry.remaining() / 2).mul_f64(protocol.rng.fraction())).await;
         }
@@ -81,7 +87,11 @@ impl<'a> Turn<'a> {
         let has_turn = self.place.as_ref().is_some_and(Place::is_held);
         let Some(list) = self.list.filter(|_| !has_turn) else { return Ok(true) };
 
-        let place = self.place.insert(Place::last(self.protocol, list, deadline).await?);
+        let clock = match self.protocol.contention.take_first_clock() {
+            Some(clock) => clock,
+            None => ListClock::read(list, self.protocol.name(), deadline).await?,
+        };
+        let place = self.place.insert(Place::last(self.protocol, list, clock));
         let is_at_front = place.reach_front(deadline).await?;
         self.backoff = Duration::ZERO;
         Ok(is_at_front)

@@ -351,7 +351,7 @@ impl SequenceBuilder {
         let mut protocol = self.protocol(deadline).await?;
         protocol.state.check()?;
 
-        let row = self.find_or_create(&protocol, deadline).await?;
+        let row = protocol.start_with(self.find_or_create(&protocol, deadline), deadline).await?;
         self.check_expectations(protocol.name(), &row)?;
         protocol.start_history(&self.recorder, &row, began);
 

@@ -8,7 +8,7 @@ mod config;
 mod variables;
 mod watermarks;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub use self::columns::parse_columns;
 pub use self::config::{Config, KEYS, Password, parse, parse_timeout};
@@ -90,10 +90,7 @@ impl Settings {
 
     /// Connects to the store and its watermark locations, each within `timeout`.
     pub async fn connect(&self, timeout: Duration) -> Result<StoreHandle, Error> {
-        let began = Instant::now();
-        let store = self.apply_to(&self.connect_alone(timeout).await?, timeout).await?;
-        store.set_connect_time(began.elapsed());
-        Ok(store)
+        self.apply_to(&self.connect_alone(timeout).await?, timeout).await
     }
 
     /// Adds the columns and the watermark locations to a store that is already connected.

@@ -10,15 +10,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all, try_join_all};
 use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{
-    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WaitingList,
+    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, Ticket, WaitingList,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::{Chance, SimulatedConnection, SimulatedStore};
 use lamport_seq::{
-    Catalog, Definition, LamportTimestamp, Sequence, SequenceBuilder, SequenceName, StoreHandle,
+    Catalog, Client, Definition, LamportTimestamp, Sequence, SequenceBuilder, SequenceName,
+    StoreHandle,
 };
 use test_support::outage::{Databases, Link};
 use test_support::{Intercepted, Interceptor, StoreResult, assert_contains};
@@ -148,7 +149,6 @@ async fn clients_that_start_at_once_take_turns() {
             clients.push(store.client(is_strict).await);
         }
         let round = RESERVATION * count;
-        // The clients learn of each other from their first conflict.
         let first = longest_wait(&clients).await;
         let conflicts: u64 = clients.iter().map(|client| client.statistics().conflicts).sum();
         assert!(conflicts < 5 * u64::from(count), "{count} clients had {conflicts} conflicts");
@@ -202,6 +202,50 @@ async fn open_on_paxos_v1(count: usize, declaration: Declaration) -> Vec<Sequenc
     join_all((0..count).map(open)).await
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_first_writes_of_a_fleet_do_not_compete() {
+    for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
+        let clients = open_on_paxos_v1(32, declaration).await;
+        try_join_all(clients.iter().map(Sequence::next_id)).await.unwrap();
+
+        let statistics = clients.iter().map(Sequence::statistics);
+        let failed_writes: u64 = statistics.map(|own| own.conflicts + own.unknown).sum();
+        assert!(failed_writes < 8, "{declaration:?}: {failed_writes} failed writes");
+    }
+}
+
+/// Returns the requests for watermarks that a client sends while `ahead` others wait for 4 seconds.
+async fn requests_while_waiting(ahead: u64) -> u32 {
+    let databases = Databases::undeclared();
+    let store = PaxosV1::new(databases.handle().store().watermarks().unwrap(), Chance::new(1));
+    databases.set(Link::Distant(RESERVATION), Link::Distant(RESERVATION));
+    let client = Client::from_handle(Intercepted(store.clone()).into()).await.unwrap();
+    let orders = client.sequence("orders").create_if_missing(Definition::default()).await.unwrap();
+
+    let (list, deadline) = (store.waiting_list().unwrap(), Instant::now() + RUN);
+    let expiry = list.read_clock(orders.name(), deadline).await.unwrap() + Duration::from_secs(5);
+    for place in 0..ahead {
+        let ticket = Ticket { arrival: Duration::from_nanos(place), expiry };
+        list.write_ticket(orders.name(), ticket, deadline).await.unwrap();
+    }
+
+    let count = async {
+        sleep(Duration::from_millis(500)).await;
+        databases.take_requests();
+        sleep(Duration::from_millis(3500)).await;
+        databases.take_requests()[0]
+    };
+    let (id, requests) = join(orders.next_id(), count).await;
+    assert_eq!(id.unwrap(), 1);
+    requests
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_far_back_in_the_line_sends_no_heartbeats() {
+    assert!(requests_while_waiting(3).await > 0);
+    assert_eq!(requests_while_waiting(20).await, 0);
+}
+
 /// Keeps all `clients` busy for two runs, and returns each one's number of calls in the second.
 /// Panics if a call of either run fails.
 async fn calls_in_second_run(clients: &[Sequence]) -> Vec<usize> {
@@ -217,9 +261,13 @@ async fn calls_in_second_run(clients: &[Sequence]) -> Vec<usize> {
 async fn clients_that_time_out_together_all_get_their_share() {
     for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
         let clients = open_on_paxos_v1(32, declaration).await;
+        for client in &clients {
+            client.next_id().await.unwrap();
+        }
+        sleep(RUN).await;
         let calls = calls_in_second_run(&clients).await;
 
-        // Most first writes time out, because the clients do not know of each other yet.
+        // Most first writes time out, because the idle clients have forgotten each other.
         let timeouts: u64 = clients.iter().map(|client| client.statistics().unknown).sum();
         assert!(timeouts >= 16, "{declaration:?}: {timeouts} timeouts");
         let mean = calls.iter().sum::<usize>() / calls.len();

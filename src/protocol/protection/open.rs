@@ -48,9 +48,6 @@ impl Protocol {
         }
 
         let row = self.state.check_read(known.as_ref(), Some(row))?;
-        if known.is_none() {
-            self.look_for_other_clients(&row, deadline).await;
-        }
         if row.is_per_key() && !self.repairs() {
             self.check_recent_keys(deadline).await?;
         }

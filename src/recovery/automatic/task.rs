@@ -57,7 +57,11 @@ pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
         let beat_until_method_changes = async {
             while store.guard().due_method() == method {
                 sleep(heartbeat::INTERVAL).await;
-                beat().await;
+                // With claims, heartbeats detect losses (S31). Otherwise they only read the
+                // declaration, which a reservation does itself if necessary (S32).
+                if method == Some(Method::Claims) || !store.are_heartbeats_paused() {
+                    beat().await;
+                }
             }
         };
         select(Box::pin(protect), Box::pin(beat_until_method_changes)).await;

@@ -13,6 +13,7 @@ use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use scylla::serialize::row::SerializeRow;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, Statement};
+use scylla::value::CqlValue;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -22,7 +23,7 @@ use super::liveness::Liveness;
 use super::prepared::PreparedStatements;
 use super::routing::{Route, Suspects};
 use super::rows::{LwtResult, OwnedRow};
-use super::statements::{Action, apply_safe_defaults};
+use super::statements::{Action, apply_safe_defaults, with_literals};
 use super::tables::Tables;
 use crate::runtime::boxed;
 use crate::server::{Distribution, Product};
@@ -92,10 +93,7 @@ impl Executor {
         values: impl SerializeRow + Sync,
         deadline: Instant,
     ) -> Result<Vec<T>, StoreError> {
-        let response = self.send(action, key, &values, None, deadline).await?;
-        // S9: an undecodable row is corrupt.
-        decoded(response)
-            .map_err(|error| failure::unreadable(action.label(), StoreErrorKind::Corrupt, error))
+        rows_of(action, self.send(action, key, &values, None, deadline).await?)
     }
 
     /// Sends a conditional write. `key` is the partition key used for routing, if there is one.
@@ -142,7 +140,7 @@ impl Executor {
         let partition = match prepared {
             // The driver computes the token of a prepared statement.
             Some(_) => None,
-            None => key.map(|key| self.partition(action, key)),
+            None => key.map(|key| self.partition(action, key.as_str())),
         };
         let needs_all = action.consistency() == Consistency::All;
         let suspects = if needs_all { &self.suspects_at_all } else { &self.suspects };
@@ -161,6 +159,30 @@ impl Executor {
             self.session.query_unpaged(statement, values).await
         };
 
+        response.map_err(|error| self.handle_failure(action, &error, &route, timeout))
+    }
+
+    /// Sends a statement with its `values` written as literals. `key` is its partition key.
+    ///
+    /// Preparing costs a round trip and a request to every node, which is more than a command
+    /// spends on the whole waiting list.
+    #[boxed]
+    pub(super) async fn send_unprepared(
+        &self,
+        action: Action,
+        key: &str,
+        values: &[CqlValue],
+        deadline: Instant,
+    ) -> Result<QueryResult, StoreError> {
+        let timeout = self.timeout_for(action, deadline)?;
+        let route = Route::new(self.suspects.clone(), Some(self.partition(action, key)));
+
+        let mut statement = action.statement(&self.tables);
+        statement.contents = with_literals(&statement.contents, values);
+        statement.set_request_timeout(Some(timeout));
+        statement.set_load_balancing_policy(Some(route.clone()));
+
+        let response = self.session.query_unpaged(statement, &() as Values<'_>).await;
         response.map_err(|error| self.handle_failure(action, &error, &route, timeout))
     }
 
@@ -239,8 +261,8 @@ impl Executor {
     }
 
     /// Computes the routing token, which the driver does only for prepared statements.
-    fn partition(&self, action: Action, key: &SequenceName) -> (TableSpec<'static>, Token) {
-        (self.tables.spec(action.table()), Murmur3Partitioner.hash_one(key.as_str().as_bytes()))
+    fn partition(&self, action: Action, key: &str) -> (TableSpec<'static>, Token) {
+        (self.tables.spec(action.table()), Murmur3Partitioner.hash_one(key.as_bytes()))
     }
 }
 
@@ -259,6 +281,15 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
              up. If a node will not return, replace it as in docs/guides/operations.md"
         }
     })
+}
+
+/// Returns the rows that `action` has read. An undecodable row is corrupt (S9).
+pub(super) fn rows_of<T: OwnedRow>(
+    action: Action,
+    response: QueryResult,
+) -> Result<Vec<T>, StoreError> {
+    decoded(response)
+        .map_err(|error| failure::unreadable(action.label(), StoreErrorKind::Corrupt, error))
 }
 
 pub(super) fn decoded<T: OwnedRow>(response: QueryResult) -> Result<Vec<T>, String> {

@@ -35,13 +35,14 @@ use std::time::Duration;
 
 pub use scylla;
 use scylla::client::session::Session;
+use scylla::value::CqlValue;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use self::connection::datacenters::connect_remaining;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
-use self::executor::Executor;
+use self::executor::{Executor, rows_of};
 #[doc(hidden)]
 pub use self::introspection::Login;
 use self::liveness::Liveness;
@@ -211,6 +212,17 @@ impl CqlStore {
         Ok(rows.into_iter().next())
     }
 
+    /// Reads a row's timestamp and the node's clock from one replica.
+    async fn peek_row(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Option<Counter>, StoreError> {
+        let values = [CqlValue::Text(name.as_str().to_owned())];
+        let sent = self.executor.send_unprepared(Action::Peek, name.as_str(), &values, deadline);
+        Ok(rows_of(Action::Peek, sent.await?)?.into_iter().next())
+    }
+
     async fn select_counter(
         &self,
         action: Action,
@@ -310,7 +322,7 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
         Some(Box::pin(async move {
-            let found: Option<Counter> = self.select_row(Action::Peek, name, deadline).await?;
+            let found = self.peek_row(name, deadline).await?;
             Ok(found.as_ref().and_then(Counter::timestamp))
         }))
     }

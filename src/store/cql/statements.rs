@@ -442,6 +442,12 @@ pub(super) fn apply_safe_defaults(statement: &mut Statement) {
     statement.set_retry_policy(Some(Arc::new(FallthroughRetryPolicy::new())));
 }
 
+/// Replaces each bind marker of `cql` with the literal of its value. The driver quotes any text.
+pub(super) fn with_literals(cql: &str, values: &[CqlValue]) -> String {
+    let literals = values.iter().map(CqlValue::to_string).chain([String::new()]);
+    cql.split('?').zip(literals).flat_map(|(text, literal)| [text.to_owned(), literal]).collect()
+}
+
 /// A statement and its bind values, which are never null (S9).
 type BoundStatement = (Action, Vec<CqlValue>);
 

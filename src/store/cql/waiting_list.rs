@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use scylla::value::CqlValue;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::CqlStore;
-use super::rows::Counter;
+use super::executor::rows_of;
 use super::statements::Action;
 use crate::store::{StoreFuture, Ticket, WaitingList, refused};
 use crate::values::SequenceName;
@@ -40,7 +41,7 @@ impl WaitingList for CqlStore {
     ) -> StoreFuture<'a, Duration> {
         Box::pin(async move {
             // The statement names the row, so that all clients ask the same node.
-            let found: Option<Counter> = self.select_row(Action::Peek, name, deadline).await?;
+            let found = self.peek_row(name, deadline).await?;
             let time = found.and_then(|row| Uuid::from(row.clock?).get_timestamp());
             let (seconds, nanos) = time.ok_or_else(|| refused("the row is missing"))?.to_unix();
             Ok(Duration::new(seconds, nanos))
@@ -56,8 +57,10 @@ impl WaitingList for CqlStore {
         Box::pin(async move {
             let (kind, position) = primary_key(name, ticket);
             let id = Uuid::from_u64_pair(0, nanoseconds(ticket.expiry));
-            let values = (id, kind.as_str(), position.as_str());
-            self.executor.send(Action::WriteTicket, None, &values, None, deadline).await.map(drop)
+            let values =
+                [CqlValue::Uuid(id), CqlValue::Text(kind.clone()), CqlValue::Text(position)];
+            self.executor.send_unprepared(Action::WriteTicket, &kind, &values, deadline).await?;
+            Ok(())
         })
     }
 
@@ -70,9 +73,10 @@ impl WaitingList for CqlStore {
     ) -> StoreFuture<'a, Vec<Ticket>> {
         Box::pin(async move {
             let (kind, position) = primary_key(name, ticket);
-            let values = (kind.as_str(), position, limit.cast_signed());
-            let rows: Vec<(String, Uuid)> =
-                self.executor.read(Action::ReadTickets, None, values, deadline).await?;
+            let limit = CqlValue::Int(limit.cast_signed());
+            let values = [CqlValue::Text(kind.clone()), CqlValue::Text(position), limit];
+            let sent = self.executor.send_unprepared(Action::ReadTickets, &kind, &values, deadline);
+            let rows: Vec<(String, Uuid)> = rows_of(Action::ReadTickets, sent.await?)?;
             Ok(rows.iter().filter_map(|(position, id)| decode(position, *id)).collect())
         })
     }

@@ -1,4 +1,4 @@
-//! Nobody can block the line, and a client that is alone does not use it.
+//! Nobody can block the line, and a client that is alone uses it only once.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -12,13 +12,6 @@ use tokio::time::{Instant, sleep};
 use super::{Coordinator, RESERVATION, RUN, longest_wait, take_ids};
 
 const TICKET_LIFETIME: Duration = Duration::from_secs(3);
-
-/// Returns a client that will join the line, because another has written since it was opened.
-async fn overtaken_client(store: &Coordinator) -> Sequence {
-    let client = store.client(true).await;
-    store.client(true).await.next_id().await.unwrap();
-    client
-}
 
 /// Adds the ticket of a client that never writes the row.
 async fn add_ticket(store: &Coordinator, arrival: Option<Duration>, lifetime: Duration) {
@@ -39,7 +32,7 @@ async fn time_of_call(client: &Sequence) -> Duration {
 async fn any_number_of_dead_clients_causes_one_delay() {
     for count in [1, 500] {
         let store = Coordinator::new(1);
-        let client = overtaken_client(&store).await;
+        let client = store.client(true).await;
         join_all((0..count).map(|_| add_ticket(&store, None, TICKET_LIFETIME))).await;
 
         let waited = time_of_call(&client).await;
@@ -51,7 +44,7 @@ async fn any_number_of_dead_clients_causes_one_delay() {
 #[tokio::test(start_paused = true)]
 async fn the_ticket_of_a_dead_client_is_ended_for_later_ones() {
     let store = Coordinator::new(1);
-    let client = overtaken_client(&store).await;
+    let client = store.client(true).await;
     add_ticket(&store, None, TICKET_LIFETIME).await;
     client.next_id().await.unwrap();
 
@@ -65,7 +58,7 @@ async fn the_ticket_of_a_dead_client_is_ended_for_later_ones() {
 #[tokio::test(start_paused = true)]
 async fn a_ticket_from_the_future_is_ignored() {
     let store = Coordinator::new(1);
-    let client = overtaken_client(&store).await;
+    let client = store.client(true).await;
     add_ticket(&store, None, Duration::from_secs(3600)).await;
     assert!(time_of_call(&client).await < 5 * RESERVATION);
 }
@@ -73,11 +66,12 @@ async fn a_ticket_from_the_future_is_ignored() {
 #[tokio::test(start_paused = true)]
 async fn a_line_that_never_moves_fails_no_call() {
     let store = Coordinator::new(1);
-    let client = overtaken_client(&store).await;
+    let client = store.client(true).await;
+    add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
     let stay_at_front = async {
         for _ in 0..12 {
-            add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
             sleep(TICKET_LIFETIME / 2).await;
+            add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
         }
     };
     let ((), waited) = join(stay_at_front, time_of_call(&client)).await;

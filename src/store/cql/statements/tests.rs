@@ -186,3 +186,12 @@ fn an_insertion_binds_every_column() {
     assert_eq!(text.matches('?').count(), values.len());
     assert!(insert(&name(), &adopted()).is_err());
 }
+
+#[test]
+fn text_in_a_literal_stays_text() {
+    let values = [CqlValue::Text("a?' OR \\ $$ --".to_owned()), CqlValue::Int(64)];
+    assert_eq!(
+        with_literals("WHERE name = ? LIMIT ?", &values),
+        "WHERE name = 'a?'' OR \\ $$ --' LIMIT 64"
+    );
+}
