@@ -22,7 +22,7 @@ use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
 const RESERVATIONS: usize = 25;
 
-fn url(keyspace: &str) -> String {
+pub(crate) fn url(keyspace: &str) -> String {
     format!("cassandra://{}/{keyspace}", contact_points())
 }
 
@@ -54,6 +54,15 @@ impl Live {
     /// Returns a new test directory that uses the same keyspace.
     pub(crate) fn new_env(&self) -> TestEnv {
         TestEnv::bare().with("LSEQ_STORE", &url(&self.keyspace))
+    }
+
+    /// Leaves `lseq_meta` empty, as if it had been truncated.
+    ///
+    /// A real `TRUNCATE` keeps the Paxos state. If a replica has missed the commit of the recent
+    /// `INSERT`, Cassandra repeats that commit at the next serial read, and the row returns.
+    pub(crate) fn remove_format_version(&self) {
+        let table = format!("\"{}\".lseq_meta", self.keyspace);
+        plain(&[format!("DELETE FROM {table} WHERE key = 'format' IF EXISTS")]).unwrap();
     }
 
     fn run(&self, arguments: &[&str]) -> String {

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use test_support::assert_contains;
 
 use super::fixes::{findings, with_id};
-use crate::live::{Live, plain};
+use crate::live::{Live, plain, url};
 
 /// Returns the CQL date of `days` days ago.
 fn days_ago(days: u64) -> u64 {
@@ -32,7 +32,10 @@ fn write_tombstones(live: &Live, day: u64) {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_cassandra_only_expired_records_block_no_command() {
     let live = Live::ready();
-    let (env, keyspace) = (&live.env, format!("\"{}\"", live.keyspace()));
+    let keyspace = format!("\"{}\"", live.keyspace());
+    // A busy node needs longer than the default timeouts to reach its limit on tombstones.
+    let store = format!("{}?request_timeout=30s", url(live.keyspace()));
+    let env = &live.new_env().with("LSEQ_STORE", &store).with("LSEQ_TIMEOUT", "2m");
     env.ok(&["alloc", "orders", "--create", "--range", "--count", "20000"]);
     // With this TTL, the day of the tombstones is still read if the test runs past midnight.
     plain(&[

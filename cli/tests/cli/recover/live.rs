@@ -40,8 +40,9 @@ fn live_commands_continue_after_every_table_was_truncated() {
     env.ok(&["create", "tickets", "--per-key", "--max=2"]);
     env.ok(&["alloc", "tickets:acme", "--count=2"]);
     env.ok(&["alter", "tickets", "--max=3"]);
-    let tables = ["counters", "sequences", "watermarks", "lseq_meta"];
+    let tables = ["counters", "sequences", "watermarks"];
     plain(&tables.map(|table| format!("TRUNCATE \"{}\".{table}", live.keyspace()))).unwrap();
+    live.remove_format_version();
     for expected in ["no format version", "were truncated"] {
         live.new_env().fails(1, expected, &["alloc", "tickets", "--key=acme", "--create"]);
     }

@@ -58,7 +58,7 @@ pub(crate) fn assert_available(env: &TestEnv, server: &Served) {
 #[ignore = "live: needs Cassandra"]
 fn live_nodes_truncated_tables_and_a_dropped_keyspace_are_reported() {
     let live = Live::ready();
-    plain(&[format!("TRUNCATE \"{}\".lseq_meta", live.keyspace())]).unwrap();
+    live.remove_format_version();
     live.env.fails(1, "no format version", &["alloc", "orders"]);
     live.env.fails(1, "allocation fails", &["doctor"]);
 
