@@ -1,6 +1,7 @@
 //! Tests against other servers and versions than the one that `cargo xtask test` uses.
 
 pub(crate) mod matrix;
+pub(crate) mod releases;
 pub(crate) mod scylladb;
 mod subset;
 pub(crate) mod upgrade;

@@ -91,6 +91,8 @@ enum Check {
     Matrix(compatibility::matrix::Options),
     /// Upgrade a cluster from Cassandra 4.1 to 5.0 under load
     Upgrade(compatibility::upgrade::Options),
+    /// Continue the stores and files that each earlier release has written
+    Releases(compatibility::releases::Options),
     /// Run the live tests on ScyllaDB, in Docker or on an existing cluster
     Scylladb(compatibility::scylladb::Options),
     /// Check that clients keep working while two datacenters are partitioned
@@ -168,6 +170,7 @@ fn check(command: Check) -> anyhow::Result<()> {
         Check::Mutations(options) => mutations::run(&options),
         Check::Matrix(options) => compatibility::matrix::run(&options),
         Check::Upgrade(options) => compatibility::upgrade::run(&options),
+        Check::Releases(options) => compatibility::releases::run(&options),
         Check::Scylladb(options) => compatibility::scylladb::run(&options),
         Check::Regions(options) => regions::run(&options),
         Check::Containers => containers::run(),
