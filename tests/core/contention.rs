@@ -180,8 +180,20 @@ async fn a_client_does_not_wait_for_the_one_that_it_replaces() {
     assert_eq!(store.peeks.load(Ordering::Relaxed), 0);
 }
 
+/// How the clients of a fleet send their first write.
+#[derive(PartialEq, Eq)]
+enum FirstWrite {
+    InLine,
+    /// They could not use the waiting list when they started.
+    AtOnce,
+}
+
 /// Opens a strict sequence on Paxos v1 in `count` processes at the same moment.
-async fn open_on_paxos_v1(count: usize, declaration: Declaration) -> Vec<Sequence> {
+async fn open_on_paxos_v1(
+    count: usize,
+    declaration: Declaration,
+    first: FirstWrite,
+) -> Vec<Sequence> {
     let chance = Chance::new(1);
     let databases = Databases::undeclared();
     let watermarks = databases.handle().store().watermarks().unwrap();
@@ -199,13 +211,16 @@ async fn open_on_paxos_v1(count: usize, declaration: Declaration) -> Vec<Sequenc
     let open = async |_| {
         Sequence::open(&connect(), "orders").entropy(Arc::new(chance.clone())).await.unwrap()
     };
-    join_all((0..count).map(open)).await
+    store.0.set_has_list(first == FirstWrite::InLine);
+    let clients = join_all((0..count).map(open)).await;
+    store.0.set_has_list(true);
+    clients
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_first_writes_of_a_fleet_do_not_compete() {
     for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
-        let clients = open_on_paxos_v1(32, declaration).await;
+        let clients = open_on_paxos_v1(32, declaration, FirstWrite::InLine).await;
         try_join_all(clients.iter().map(Sequence::next_id)).await.unwrap();
 
         let statistics = clients.iter().map(Sequence::statistics);
@@ -260,14 +275,10 @@ async fn calls_in_second_run(clients: &[Sequence]) -> Vec<usize> {
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn clients_that_time_out_together_all_get_their_share() {
     for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
-        let clients = open_on_paxos_v1(32, declaration).await;
-        for client in &clients {
-            client.next_id().await.unwrap();
-        }
-        sleep(RUN).await;
+        let clients = open_on_paxos_v1(32, declaration, FirstWrite::AtOnce).await;
         let calls = calls_in_second_run(&clients).await;
 
-        // Most first writes time out, because the idle clients have forgotten each other.
+        // Most first writes time out, because the clients do not know of each other yet.
         let timeouts: u64 = clients.iter().map(|client| client.statistics().unknown).sum();
         assert!(timeouts >= 16, "{declaration:?}: {timeouts} timeouts");
         let mean = calls.iter().sum::<usize>() / calls.len();

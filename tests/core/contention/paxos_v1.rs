@@ -4,7 +4,7 @@
 //! progress, which start over after a random pause until they time out. Rounds also share the
 //! nodes' processors, so the more rounds there are, the longer each is open to preemption.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -37,6 +37,7 @@ pub(super) struct PaxosV1 {
     memory: MemoryStore,
     watermarks: Arc<dyn WatermarkStore>,
     list: SimulatedConnection,
+    has_list: Arc<AtomicBool>,
     chance: Chance,
     /// The highest ballot.
     promised: Arc<AtomicU32>,
@@ -58,11 +59,16 @@ impl PaxosV1 {
             memory: MemoryStore::new(),
             watermarks,
             list: SimulatedStore::new(chance.clone()).connect(),
+            has_list: Arc::new(AtomicBool::new(true)),
             chance,
             promised: Arc::default(),
             unfinished: Arc::default(),
             load: Arc::default(),
         }
+    }
+
+    pub(super) fn set_has_list(&self, has_list: bool) {
+        self.has_list.store(has_list, Ordering::Relaxed);
     }
 
     async fn exchange(&self) {
@@ -114,7 +120,7 @@ impl Interceptor for PaxosV1 {
     }
 
     fn waiting_list(&self) -> Option<&dyn WaitingList> {
-        Some(&self.list)
+        self.has_list.load(Ordering::Relaxed).then_some(&self.list)
     }
 
     fn peek<'a>(
