@@ -1,6 +1,7 @@
 //! Takeover from a crashed or paused holder.
 
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::Signal;
 
@@ -19,8 +20,9 @@ fn real_time_no_wait_takes_over_from_a_dead_holder() {
     let dead = Host::started(&env, "a", &SHORT_TTL, "echo $$ > $0; sleep 600");
     dead.stop(Signal::KILL);
     // A holder is presumed alive for half a TTL after its last renewal.
+    std::thread::sleep(Duration::from_millis(4600));
     let next = ["-q", "lease", "run", "job", "--no-wait", "--", "true"];
-    wait_until("a caller takes over", || env.run(&next).is_empty());
+    assert_eq!(env.run(&next), "");
 }
 
 /// Ctrl-Z stops only `lseq`. Renewals cease, so the guard must kill the job.
