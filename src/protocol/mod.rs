@@ -218,6 +218,7 @@ impl Protocol {
             // Only a client that is ready to write joins the line, or it would hold up the others.
             if turn.needs_place() {
                 let latest = turn.wait(old.row, &mut retry).await?;
+                // A client that is alone has not waited, so it need not repeat the checks above.
                 if self.contention.is_expected() {
                     old = Start::known(latest);
                     continue;

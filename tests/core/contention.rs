@@ -237,7 +237,8 @@ async fn requests_while_waiting(ahead: u64) -> u32 {
     let client = Client::from_handle(Intercepted(store.clone()).into()).await.unwrap();
     let orders = client.sequence("orders").create_if_missing(Definition::default()).await.unwrap();
 
-    let (list, deadline) = (store.waiting_list().unwrap(), Instant::now() + RUN);
+    let list = store.waiting_list().unwrap();
+    let deadline = Instant::now() + RUN;
     let expiry = list.read_clock(orders.name(), deadline).await.unwrap() + Duration::from_secs(5);
     for place in 0..ahead {
         let ticket = Ticket { arrival: Duration::from_nanos(place), expiry };

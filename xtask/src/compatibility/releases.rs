@@ -57,7 +57,8 @@ impl Release {
             return Ok(lseq);
         }
 
-        let (archive, sources) = (directory().join("sources.tar"), directory().join("sources"));
+        let archive = directory().join("sources.tar");
+        let sources = directory().join("sources");
         paths::make_empty(&sources)?;
         let mut git = Command::new("git");
         git.args(["archive", COMMITS[self.0], "--output"]).arg(&archive);

@@ -95,7 +95,8 @@ impl<'a> Scenario<'a> {
 
     fn check_lease(&self) -> anyhow::Result<()> {
         let hold = "lease run job -- printenv LSEQ_FENCING_TOKEN";
-        let (earlier, later) = (self.number(self.old, hold)?, self.number(&self.new, hold)?);
+        let earlier = self.number(self.old, hold)?;
+        let later = self.number(&self.new, hold)?;
         ensure!(earlier < later, "the fencing token {later} does not exceed {earlier}");
         Ok(())
     }
