@@ -58,8 +58,8 @@ impl Live {
 
     /// Leaves `lseq_meta` empty, as if it had been truncated.
     ///
-    /// A real `TRUNCATE` keeps the Paxos state. If a replica has missed the commit of the recent
-    /// `INSERT`, Cassandra repeats that commit at the next serial read, and the row returns.
+    /// A real `TRUNCATE` is not ordered with transactions, so a late commit of the recent `INSERT`
+    /// could bring the row back.
     pub(crate) fn remove_format_version(&self) {
         let table = format!("\"{}\".lseq_meta", self.keyspace);
         plain(&[format!("DELETE FROM {table} WHERE key = 'format' IF EXISTS")]).unwrap();

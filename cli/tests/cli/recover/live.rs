@@ -33,7 +33,7 @@ fn live_recovery_uses_records_data_and_watermarks() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_commands_continue_after_every_table_was_truncated() {
+fn live_commands_continue_after_every_table_was_emptied() {
     let live = Live::ready();
     let env = live.new_env().with(VARIABLE, URL);
     env.ok(&["init", "--protection=independent"]);

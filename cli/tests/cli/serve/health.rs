@@ -1,5 +1,6 @@
 //! Compares a server's gauges and status page with `lseq doctor` and with real reservations.
 
+use rustix::process::Signal;
 use test_support::{assert_contains, replicas};
 
 use super::{Client, Served};
@@ -56,7 +57,7 @@ pub(crate) fn assert_available(env: &TestEnv, server: &Served) {
 /// never agree on it again.
 #[test]
 #[ignore = "live: needs Cassandra"]
-fn live_nodes_truncated_tables_and_a_dropped_keyspace_are_reported() {
+fn live_nodes_a_missing_format_version_and_a_dropped_keyspace_are_reported() {
     let live = Live::ready();
     live.remove_format_version();
     live.env.fails(1, "no format version", &["alloc", "orders"]);
@@ -66,7 +67,12 @@ fn live_nodes_truncated_tables_and_a_dropped_keyspace_are_reported() {
     let init = ["init", "--protection=independent", "--rf", &replicas().to_string()];
     env.ok(&init);
     let server = serve(&env);
+
+    // Cassandra can fail a drop with "Unknown CF" if one of the tables is written meanwhile.
+    server.signal(Signal::STOP);
     plain(&[format!("DROP KEYSPACE \"{}\"", live.keyspace())]).unwrap();
+    server.signal(Signal::CONT);
+
     await_gauge(&server, 1);
     env.fails(1, "does not exist", &["doctor"]);
     assert_eq!(reserve(&server), [false; 2]);
