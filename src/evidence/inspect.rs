@@ -7,13 +7,18 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 
 use super::declaration::Access;
+use super::location::Location;
 use super::locations::Locations;
 use super::registration::wrong_store;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::WatermarkState;
 use crate::runtime::concurrent::join_all;
-use crate::store::{DurableWatermark, Row, StoreError};
+use crate::store::{DurableWatermark, Row, StoreError, StoreFuture};
 use crate::values::SequenceName;
+
+/// How often a read of the store's own table is sent. That many timeouts fill a command's default
+/// timeout, whereas a table without a quorum fails at once and is still reported without delay.
+const ATTEMPTS: u32 = 4;
 
 /// The place in which one location keeps the keys of one sequence and store instance.
 pub(crate) struct KeySource {
@@ -31,8 +36,9 @@ impl Locations {
     ) -> Result<WatermarkReport, StoreError> {
         let identity = &self.identity(deadline).await?;
         let reads = self.all.iter().map(|location| async move {
-            location.check_exists(deadline).await?;
-            location.store.read_watermarks(&location.scope(identity, None), name, deadline).await
+            let scope = &location.scope(identity, None);
+            let read = || location.store.read_watermarks(scope, name, deadline);
+            read_from(location, read, deadline).await
         });
 
         let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
@@ -74,8 +80,8 @@ impl Locations {
     ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), StoreError> {
         let identity = &self.identity(deadline).await?;
         let lists = self.all.iter().map(|location| async move {
-            location.check_exists(deadline).await?;
-            location.store.list_watermarks(&location.scope(identity, None), deadline).await
+            let scope = &location.scope(identity, None);
+            read_from(location, || location.store.list_watermarks(scope, deadline), deadline).await
         });
 
         let mut names = BTreeSet::new();
@@ -191,4 +197,25 @@ impl Locations {
         }
         Ok(sources)
     }
+}
+
+/// Sends `read` to a location, which must exist if it is configured.
+///
+/// Until a cluster notices that a node is down, a coordinator can still wait for that node. A read
+/// of the store's own table is therefore repeated, which sends it to another coordinator.
+async fn read_from<'a, T>(
+    location: &Location,
+    read: impl Fn() -> StoreFuture<'a, T>,
+    deadline: Instant,
+) -> Result<T, StoreError> {
+    location.check_exists(deadline).await?;
+
+    let retries = if location.is_own() { ATTEMPTS - 1 } else { 0 };
+    for _ in 0..retries {
+        match read().await {
+            Err(error) if error.is_transient() && Instant::now() < deadline => {}
+            result => return result,
+        }
+    }
+    read().await
 }

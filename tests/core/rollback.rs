@@ -531,3 +531,33 @@ async fn s19_a_flush_completes_a_failed_publication() {
     assert!(store.flush_watermarks(SECOND).await);
     assert_eq!(cluster.table.value("").await, 20);
 }
+
+/// Runs `read` while the cluster's table fails the requests that are sent at the start.
+async fn with_brief_failure<T>(cluster: &Cluster, read: impl Future<Output = T>) -> T {
+    *cluster.table.read_error.lock().unwrap() = Some(StoreErrorKind::NotApplied);
+    let heal = async { *cluster.table.read_error.lock().unwrap() = None };
+    futures::future::join(read, heal).await.0
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_repeats_a_failed_read_of_the_watermark_table() {
+    let cluster = Cluster::default();
+    let store = cluster.handle();
+    alloc(&store).await.unwrap();
+    assert!(store.flush_watermarks(SECOND).await);
+
+    let (names, failures) =
+        with_brief_failure(&cluster, store.list_watermarks(SECOND)).await.unwrap();
+    assert!(failures.is_empty(), "{failures:?}");
+    assert_eq!(names, [orders()].into());
+
+    let report =
+        with_brief_failure(&cluster, store.read_watermarks(&orders(), SECOND)).await.unwrap();
+    assert!(report.failures.is_empty(), "{report:?}");
+    assert_eq!(report.found[0].watermark.row.timestamp.value, 10);
+
+    // A lasting failure is still reported.
+    *cluster.table.read_error.lock().unwrap() = Some(StoreErrorKind::NotApplied);
+    let (_, failures) = store.list_watermarks(SECOND).await.unwrap();
+    assert_eq!(failures.len(), 1);
+}
