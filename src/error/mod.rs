@@ -22,9 +22,9 @@ use crate::text;
 use crate::values::{Definition, InvalidDefinition, InvalidKey, InvalidName, Key, SequenceName};
 
 /// The advice for a call that has failed because too many clients were reserving at once.
-pub(crate) const CONTENTION_HINT: &str = "retrying is safe. To avoid the contention, let one \
-    command reserve for all workers with --range and --workers, use the ID server, or reserve \
-    larger blocks";
+pub(crate) const CONTENTION_HINT: &str = "retrying is safe, and a longer timeout allows for more \
+    clients. To avoid the contention, let one command reserve for all workers with --range and \
+    --workers, use the ID server, or reserve larger blocks";
 
 /// The error type of this crate.
 ///
