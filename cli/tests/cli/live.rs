@@ -293,9 +293,12 @@ fn assert_matches_sqlite(commands: &str) {
         let on_a_file = file.run(&words);
         let expected =
             on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
-        // Only a cluster with a periodic commit log prints this.
+        // Only a cluster with a periodic commit log prints these.
         let wait = "note: waiting until the change is on the cluster's disks (about 15 s)\n";
-        let shown = live.run(&words).replace(wait, "");
+        let unprotected = "warning: the store has no protection, so a crash can cause duplicate \
+            IDs; run `lseq init --protection skip-ahead`, or see docs/guarantee.md for the \
+            alternative\n";
+        let shown = live.run(&words).replace(wait, "").replace(unprotected, "");
         assert_eq!(shown.trim_end_matches("--- exit 0\n"), expected, "{command}");
     }
 }
