@@ -42,7 +42,8 @@ impl<'a> Scenario<'a> {
         let init = match self.store {
             sqlite if sqlite.starts_with("sqlite:") => "init",
             _ if self.release < FIRST_WITH_PROTECTIONS => "init --rf 1",
-            _ => "init --rf 1 --protection skip-ahead",
+            // Releases before 0.1.7 know `skip-ahead` only by this name.
+            _ => "init --rf 1 --protection skip",
         };
         self.lseq(self.old, init)?;
 
