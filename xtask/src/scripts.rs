@@ -7,10 +7,8 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
+use crate::compatibility::releases::LAST_COMMIT;
 use crate::{cargo, exec, paths};
-
-/// The commit of the last release.
-const LAST_RELEASE: &str = "02feff46";
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Check {
@@ -99,7 +97,7 @@ impl Bench {
 }
 
 fn semver() -> Command {
-    let mut command = cargo::command(&["semver-checks", "--baseline-rev", LAST_RELEASE]);
+    let mut command = cargo::command(&["semver-checks", "--baseline-rev", LAST_COMMIT]);
     command.args(["--release-type=minor", "--all-features"]);
     command.args(["--workspace", "--exclude=lamport-seq-cli"]);
     command

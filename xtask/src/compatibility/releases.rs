@@ -14,10 +14,13 @@ use crate::tools::{self, Tool};
 use crate::{cargo, exec, interrupt, paths};
 
 /// The commits of the releases 0.1.0, 0.1.1 and so on.
-const COMMITS: [&str; 9] = [
+const COMMITS: &[&str] = &[
     "2076d05", "ee61f33", "4e7dc60d", "cfbf7b04", "5983d948", "11581910", "1a50b7ff", "411c854b",
     "02feff46",
 ];
+
+/// The commit of the last release.
+pub(crate) const LAST_COMMIT: &str = COMMITS[COMMITS.len() - 1];
 
 #[derive(clap::Args)]
 #[command(after_help = "\
