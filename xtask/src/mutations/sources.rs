@@ -61,6 +61,8 @@ impl Sources {
         // Use the dev profile: optimizing a mutant takes longer than catching it.
         let mut cargo = cargo::command(&[command, "--locked"]);
         cargo.current_dir(&self.dir).env("CARGO_TARGET_DIR", &self.target);
+        // Each mutant differs from the previous one in a few lines, and nobody debugs it.
+        cargo.env("CARGO_INCREMENTAL", "1").env("CARGO_PROFILE_DEV_DEBUG", "false");
         cargo
     }
 }
