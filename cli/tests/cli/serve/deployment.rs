@@ -71,7 +71,7 @@ fn systemd_unit_starts_with_the_packaged_configuration() {
     for configuration in [&shipped, &all] {
         env.write("lseq.toml", configuration);
         start_and_stop(&env, line.split(' '));
-        assert!(env.ok(&["list", "--config", "lseq.toml"]).contains("orders"));
+        assert!(env.ok(&["list", "--config", "lseq.toml"]).contains("demo"));
     }
 }
 
