@@ -13,12 +13,8 @@ use super::registration::wrong_store;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::WatermarkState;
 use crate::runtime::concurrent::join_all;
-use crate::store::{DurableWatermark, Row, StoreError, StoreFuture};
+use crate::store::{DurableWatermark, Row, StoreError, StoreFuture, repeat_read};
 use crate::values::SequenceName;
-
-/// How often a read of the store's own table is sent. That many timeouts fill a command's default
-/// timeout, whereas a table without a quorum fails at once and is still reported without delay.
-const ATTEMPTS: u32 = 4;
 
 /// The place in which one location keeps the keys of one sequence and store instance.
 pub(crate) struct KeySource {
@@ -199,23 +195,13 @@ impl Locations {
     }
 }
 
-/// Sends `read` to a location, which must exist if it is configured.
-///
-/// Until a cluster notices that a node is down, a coordinator can still wait for that node. A read
-/// of the store's own table is therefore repeated, which sends it to another coordinator.
+/// Sends `read` to a location, which must exist if it is configured. Only the store's own table
+/// has other coordinators to try after a failure.
 async fn read_from<'a, T>(
     location: &Location,
     read: impl Fn() -> StoreFuture<'a, T>,
     deadline: Instant,
 ) -> Result<T, StoreError> {
     location.check_exists(deadline).await?;
-
-    let retries = if location.is_own() { ATTEMPTS - 1 } else { 0 };
-    for _ in 0..retries {
-        match read().await {
-            Err(error) if error.is_transient() && Instant::now() < deadline => {}
-            result => return result,
-        }
-    }
-    read().await
+    if location.is_own() { repeat_read(read, deadline).await } else { read().await }
 }

@@ -17,7 +17,7 @@ use crate::evidence::{
     WatermarkOrigin, WatermarkReport,
 };
 use crate::protocol::{IfDown, Retry};
-use crate::runtime::{boxed, deadline};
+use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Record, Row};
 use crate::values::{Definition, SequenceName};
 
@@ -289,9 +289,13 @@ async fn read(
     let omits_records = search == Search::UnlessDropped && row.is_some_and(|row| row.retired);
     let records = catalog.store.store().records().filter(|_| !omits_records);
     if let (Some(records), Some(definition)) = (records, definition) {
-        let deadline = deadline(catalog.timeout)?;
-        let search =
-            RecordSearch { records, name: &name, definition, has_row: row.is_some(), deadline };
+        let search = RecordSearch {
+            records,
+            name: &name,
+            definition,
+            has_row: row.is_some(),
+            timeout: catalog.timeout,
+        };
         match search.furthest().await {
             Ok(furthest) => record = furthest,
             Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),

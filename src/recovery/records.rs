@@ -1,5 +1,7 @@
 //! Finds the furthest confirmed reservation record.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
 use super::Evidence;
@@ -7,7 +9,9 @@ use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::{RECORD_RETENTION, Record, RecordKind, RecordPage, Records, StoreError, day};
+use crate::store::{
+    RECORD_RETENTION, Record, RecordKind, RecordPage, Records, StoreError, day, repeat_read,
+};
 use crate::values::{Definition, SequenceName};
 
 const CONCURRENT_DAYS: usize = 32;
@@ -19,14 +23,17 @@ pub(super) struct RecordSearch<'a> {
     pub(super) name: &'a SequenceName,
     pub(super) definition: Definition,
     pub(super) has_row: bool,
-    pub(super) deadline: Instant,
+    /// The timeout for each day. A search of three months can outlast it on a slow cluster.
+    pub(super) timeout: Duration,
 }
 
 impl RecordSearch<'_> {
     /// Searches every day, because the latest record is not the furthest after a loss.
     pub(super) async fn furthest(&self) -> Result<Option<Record>, StoreError> {
         let now = OsClock.time_of_day();
-        let mut first = self.records.first_day(self.name, self.deadline).await?;
+        let deadline = Instant::now() + self.timeout;
+        let mut first =
+            repeat_read(|| self.records.first_day(self.name, deadline), deadline).await?;
         if !self.has_row {
             // An interrupted recovery resets the creation time, which `first_day` may rely on.
             first = first.min(day(now.saturating_sub(RECORD_RETENTION)));
@@ -43,8 +50,10 @@ impl RecordSearch<'_> {
 
     async fn furthest_on(&self, day: u32) -> Result<Option<Record>, StoreError> {
         let mut page = RecordPage::furthest(day, self.definition, FIRST_PAGE_SIZE);
+        let deadline = Instant::now() + self.timeout;
         loop {
-            let mut records = self.records.read_records(self.name, page, self.deadline).await?;
+            let read = || self.records.read_records(self.name, page, deadline);
+            let mut records = repeat_read(read, deadline).await?;
             let is_complete = records.len() < page.limit as usize;
             // S3: a write with an unknown outcome may never have been applied.
             records

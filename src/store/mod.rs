@@ -25,6 +25,7 @@ mod nodes;
 mod notice;
 pub(crate) mod pages;
 mod record;
+mod repeat;
 mod replicas;
 mod ring;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
@@ -52,6 +53,7 @@ pub(crate) use self::notice::notices_of;
 pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
+pub(crate) use self::repeat::repeat_read;
 #[doc(hidden)]
 pub use self::replicas::Replicas;
 #[doc(hidden)]

@@ -3,14 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::{ColumnType, ScannedColumn};
 use lamport_seq::recovery::{
-    Action, Concern, Plan, Recovery, RecoveryOptions, SavedSequence, Source,
+    Action, Concern, Input, Plan, Recovery, RecoveryOptions, SavedSequence, Source,
 };
 use lamport_seq::store::{
-    DurableWatermark, RecordKind, Row, StoreErrorKind, WatermarkOptions, WatermarkStore as _,
+    DurableWatermark, RecordKind, Row, StoreError, StoreErrorKind, WatermarkOptions,
+    WatermarkStore as _,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Advance, Catalog, Definition, Error, LamportTimestamp, Sequence, StoreHandle};
+use lamport_seq::{
+    Advance, Catalog, Definition, Error, LamportTimestamp, Sequence, SequenceName, StoreHandle,
+};
 use test_support::faulty::{Fault, FaultyStore, Recorded, orders, stored, tens};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -304,4 +308,62 @@ async fn whole_recovery_protects_a_sequence_that_has_no_evidence() {
     assert!(recovery.plans().all(|(_, plan)| plan.unwrap().action == Action::Advance));
     let refunds = Sequence::open(&handle(), "refunds").await.unwrap();
     assert_eq!(refunds.next_id().await.unwrap(), 1_000_000_001);
+}
+
+/// An `int` column whose largest ID is 500.
+struct IntColumn;
+
+impl Input for IntColumn {
+    fn data(
+        &mut self,
+        _: &SequenceName,
+        _: Option<Definition>,
+    ) -> Vec<Result<ScannedColumn, (Source, StoreError)>> {
+        let name = "shop.orders.id".to_owned();
+        vec![Ok(ScannedColumn { name, column_type: ColumnType::Int, furthest: Some(500) })]
+    }
+}
+
+/// Plans to start the sequence `orders` for a table. It has no row, so 90 days of records are read.
+async fn plan_for_table(store: &FaultyStore, options: RecoveryOptions) -> Plan {
+    let catalog = Catalog::new(&store.handle());
+    let mut recovery = Recovery::with_input(&catalog, options, IntColumn).only([orders()]);
+    recovery.plan().await.unwrap();
+    recovery.plans().next().unwrap().1.unwrap().clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_read_of_the_records_is_repeated() {
+    let store = FaultyStore::new().recording(Recorded::Kept);
+    store.fail_record_reads(2);
+
+    let plan = plan_for_table(&store, options()).await;
+    assert_eq!(ids(&plan.blockers), [""; 0]);
+    assert_eq!(plan.target.unwrap().next_id(), Some(1_000_501));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_of_the_records_may_last_longer_than_one_timeout() {
+    let store = FaultyStore::new().recording(Recorded::Kept);
+    store.delay_record_reads(TIMEOUT / 2);
+
+    let started = Instant::now();
+    let plan = plan_for_table(&store, options()).await;
+    assert_eq!(ids(&plan.blockers), [""; 0]);
+    assert!(started.elapsed() > TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_records_block_a_new_sequence_with_that_reason() {
+    let store = FaultyStore::new().recording(Recorded::Kept);
+    store.fail_record_reads(u32::MAX);
+
+    let plan = plan_for_table(&store, options()).await;
+    assert_eq!((plan.action, ids(&plan.blockers)), (Action::Blocked, vec!["unreadable"]));
+    assert_eq!(plan.evidence.unreadable[0].source, Source::Records);
+
+    // The records could be those of a lost sequence, whose definition only the operator knows.
+    let plan = plan_for_table(&store, options().ignore_unreadable(true)).await;
+    assert_eq!((plan.action, ids(&plan.blockers)), (Action::Blocked, vec!["no-definition"]));
+    assert_eq!(ids(&plan.warnings), ["unreadable"]);
 }

@@ -37,8 +37,18 @@ pub(super) async fn add(
         // No source has a definition, so this may be a new sequence for an existing table. Before
         // assuming that, search the reservation records, which is possible only with a definition.
         let assumed = catalog.plan_recovery(name, &options.clone().definition(definition)).await?;
-        if assumed.evidence.has_no_history() && assumed.evidence.unreadable.is_empty() {
+        let has_no_history = assumed.evidence.has_no_history();
+        let unreadable = assumed.evidence.unreadable;
+
+        // An unreadable source may hide a history. It blocks the plan, unless the operator ignores
+        // it, and then only the operator can supply the definition.
+        if has_no_history && (unreadable.is_empty() || !options.ignore_unreadable) {
             evidence.definition = Some(definition);
+        }
+        for failure in unreadable {
+            if evidence.unreadable.iter().all(|known| known.source != failure.source) {
+                evidence.unreadable.push(failure);
+            }
         }
     }
 

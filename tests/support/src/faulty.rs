@@ -63,6 +63,9 @@ pub enum Recorded {
 #[derive(Default)]
 struct Script {
     records: Recorded,
+    /// The number of reads of records that have yet to fail.
+    failing_record_reads: u32,
+    record_read_delay: Duration,
     swaps: VecDeque<Fault>,
     /// A delayed swap, and the number of calls to skip before applying it.
     late: Option<(u32, SequenceName, Row, Change)>,
@@ -108,6 +111,16 @@ impl FaultyStore {
     pub fn recording(self, records: Recorded) -> Self {
         self.script().records = records;
         self
+    }
+
+    /// Makes the next `count` reads of reservation records fail with a transient error.
+    pub fn fail_record_reads(&self, count: u32) {
+        self.script().failing_record_reads = count;
+    }
+
+    /// Sets the latency of reads of reservation records. A read fails if it passes its deadline.
+    pub fn delay_record_reads(&self, delay: Duration) {
+        self.script().record_read_delay = delay;
     }
 
     /// Waits until every queued fault has been injected.
@@ -351,7 +364,18 @@ impl Records for FaultyStore {
         page: RecordPage,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Record>> {
-        self.memory.read_records(name, page, deadline)
+        let mut script = self.script();
+        let must_fail = script.failing_record_reads > 0;
+        script.failing_record_reads -= u32::from(must_fail);
+        let delay = script.record_read_delay;
+
+        Box::pin(async move {
+            sleep(delay).await;
+            if must_fail || Instant::now() > deadline {
+                return injected(StoreErrorKind::NotApplied);
+            }
+            self.memory.read_records(name, page, deadline).await
+        })
     }
 }
 
