@@ -1,7 +1,11 @@
 //! Lost or modified rows stop a sequence on a real cluster (S4 to S7).
 
+use std::time::Duration;
+
+use lamport_seq::store::WatermarkStore;
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
 use test_support::{Fault, assert_matches, replicas, replication};
+use tokio::time::{Instant, sleep};
 
 use crate::support::{Keyspace, TIMEOUT, blocks_of_ten, first_replica};
 
@@ -28,6 +32,26 @@ where
 async fn row(keyspace: &Keyspace, name: &str) -> (i64, uuid::Uuid) {
     let info = Catalog::new(&keyspace.connect().await).get(name).await.unwrap();
     (info.timestamp.value, info.timestamp.node)
+}
+
+/// Deletes a sequence's watermark from the store's own table, once it has reached `value`.
+///
+/// The last of several quick reservations writes its watermark in the background (S18). That write
+/// would undo an earlier deletion.
+async fn delete_watermark(keyspace: &Keyspace, name: &str, value: i64) {
+    let (store, deadline) = (keyspace.store(), Instant::now() + TIMEOUT);
+    let sequence = name.parse().unwrap();
+    loop {
+        let watermarks = store.read_watermarks("", &sequence, deadline).await.unwrap();
+        if watermarks.iter().any(|watermark| watermark.row.timestamp.value == value) {
+            break;
+        }
+        assert!(Instant::now() < deadline, "{name}: no watermark at {value} in {watermarks:?}");
+        sleep(Duration::from_millis(20)).await;
+    }
+
+    let table = format!("{}.watermarks", keyspace.name);
+    keyspace.execute(&format!("DELETE FROM {table} WHERE scope = '' AND name = '{name}'")).await;
 }
 
 /// Asserts that a new client with `create_if_missing` does not restart the sequence.
@@ -98,10 +122,7 @@ async fn live_s4_row_regressed_and_advanced_to_the_same_value_stops_the_sequence
         let set_back = format!("UPDATE {{t}} SET value = 0, node = {node} WHERE name = '{name}'");
         keyspace.execute(&set_back).await;
         // Without this, the durable watermark would stop the rival (S17).
-        let table = format!("{}.watermarks", keyspace.name);
-        keyspace
-            .execute(&format!("DELETE FROM {table} WHERE scope = '' AND name = '{name}'"))
-            .await;
+        delete_watermark(keyspace, name, value).await;
         let rival = blocks_of_ten(&keyspace.connect().await, name).await.unwrap();
         rival.reserve(value.unsigned_abs()).await.unwrap();
         assert_eq!(row(keyspace, name).await.0, value);
