@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::time::Duration;
 
-use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
+use rusqlite::config::DbConfig;
+use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _, ffi};
 
 use self::dialect::{SKIPPABLE, SqliteDialect, belongs, checks};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
@@ -24,14 +25,23 @@ use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
 pub(super) struct Sqlite {
-    /// Read-only until the first change, then used for both reads and writes. A second connection
-    /// would have to parse the whole schema again after each change.
+    /// Used for both reads and writes. A second connection would have to parse the whole schema
+    /// again after each change.
     connection: Connection,
+    /// The connection rejects writes until the first change.
+    access: Access,
     file: SourceFile,
     timeout: Duration,
     /// The rowid keys found by the schema scan that starts each step.
     rowid_keys: Vec<RowidKey>,
     lock: Option<File>,
+}
+
+/// What the statements of a connection may do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    Read,
+    Write,
 }
 
 /// An `INTEGER PRIMARY KEY`, which SQLite generates when an insert omits it.
@@ -44,17 +54,10 @@ struct RowidKey {
 impl Sqlite {
     pub(super) fn open(file: &str, timeout: Duration) -> Result<Self, Error> {
         let file = SourceFile::find("sqlite", file)?;
-        let connection = connect(&file, OpenFlags::SQLITE_OPEN_READ_ONLY, timeout)?;
-        // Rolling back the hot journal of a crashed writer requires a writable connection.
-        if let Err(error) = probe(&connection)
-            && error.sqlite_error_code() == Some(ErrorCode::ReadOnly)
-        {
-            let writable = connect(&file, OpenFlags::SQLITE_OPEN_READ_WRITE, timeout)?;
-            probe(&writable).map_err(|error| {
-                classify("cannot recover the source's journal after an interrupted write", error)
-            })?;
-        }
-        Ok(Self { connection, file, timeout, rowid_keys: Vec::new(), lock: None })
+        let connection = connect(&file, timeout).map_err(failure)?;
+        let access = Access::Read;
+        set_access(&connection, access).map_err(failure)?;
+        Ok(Self { connection, access, file, timeout, rowid_keys: Vec::new(), lock: None })
     }
 
     /// Returns the last ID that `AUTOINCREMENT` issued, or `None` if the table does not use it.
@@ -174,9 +177,9 @@ impl Sqlite {
     }
 
     fn change(&mut self, statements: &[String], timeout: Duration, end: &str) -> Result<(), Error> {
-        if self.connection.is_readonly("main").map_err(failure)? {
-            let access = OpenFlags::SQLITE_OPEN_READ_WRITE;
-            self.connection = connect(&self.file, access, self.timeout)?;
+        if self.access == Access::Read {
+            set_access(&self.connection, Access::Write).map_err(failure)?;
+            self.access = Access::Write;
         }
 
         let sql = format!("BEGIN IMMEDIATE; {}; {end}", statements.join("; "));
@@ -363,17 +366,29 @@ impl Catalog for Sqlite {
     }
 }
 
-fn connect(file: &SourceFile, access: OpenFlags, timeout: Duration) -> Result<Connection, Error> {
-    Connection::open_with_flags(&file.path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX)
-        .and_then(|connection| connection.busy_timeout(timeout).map(|()| connection))
-        .map_err(failure)
+/// Opens the file for writing if its permissions allow that, even in a step that only reads.
+///
+/// Any read may have to roll back the journal of a crashed writer, and SQLite sometimes mistakes the
+/// end of another writer's transaction for such a crash. A read-only connection fails in both cases.
+fn connect(file: &SourceFile, timeout: Duration) -> rusqlite::Result<Connection> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let connection = Connection::open_with_flags(&file.path, flags)?;
+    connection.busy_timeout(timeout)?;
+    Ok(connection)
 }
 
-fn probe(connection: &Connection) -> rusqlite::Result<i64> {
-    connection.query_row("SELECT count(*) FROM sqlite_schema", (), |row| row.get(0))
+fn set_access(connection: &Connection, access: Access) -> rusqlite::Result<()> {
+    let is_reader = access == Access::Read;
+    // In WAL mode, closing the last connection would otherwise write to the database file.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, is_reader)?;
+    connection.pragma_update(None, "query_only", is_reader)
 }
 
 fn failure(error: rusqlite::Error) -> Error {
+    let code = error.sqlite_error().map(|error| error.extended_code);
+    if code == Some(ffi::SQLITE_READONLY_ROLLBACK) {
+        return classify("cannot recover the source's journal after an interrupted write", error);
+    }
     classify("cannot read the source", error)
 }
 
@@ -405,6 +420,41 @@ mod tests {
         change("INSERT INTO invoices VALUES (1)").unwrap_err();
         change("INSERT INTO orders VALUES (2)").unwrap();
         assert_eq!(source.connection.total_changes(), 2);
+    }
+
+    #[test]
+    fn a_writer_may_crash_while_the_source_is_open() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let writer = Connection::open(path("writer.db")).unwrap();
+        writer.execute_batch("CREATE TABLE orders (id); INSERT INTO orders VALUES (1)").unwrap();
+        std::fs::copy(path("writer.db"), path("shop.db")).unwrap();
+        let source = Sqlite::open(path("shop.db").to_str().unwrap(), Duration::ZERO).unwrap();
+        let column = ["main", "orders", "id"].map(str::to_owned);
+        assert_eq!(source.largest(&column).unwrap(), Some(1));
+
+        // A copy of an unfinished transaction has its journal but not its locks, as after a crash.
+        writer.execute_batch("BEGIN; INSERT INTO orders VALUES (2)").unwrap();
+        writer.cache_flush().unwrap();
+        std::fs::copy(path("writer.db"), path("shop.db")).unwrap();
+        std::fs::copy(path("writer.db-journal"), path("shop.db-journal")).unwrap();
+        assert_eq!(source.largest(&column).unwrap(), Some(1));
+    }
+
+    #[test]
+    fn reading_changes_no_byte_of_the_database_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("shop.db");
+        let writer = Connection::open(&path).unwrap();
+        writer.execute_batch("PRAGMA journal_mode = WAL; CREATE TABLE orders (id)").unwrap();
+        let source = Sqlite::open(path.to_str().unwrap(), Duration::ZERO).unwrap();
+        assert_eq!(source.largest(&["main", "orders", "id"].map(str::to_owned)).unwrap(), None);
+        source.connection.execute_batch("INSERT INTO orders VALUES (1)").unwrap_err();
+
+        drop(writer);
+        let contents = std::fs::read(&path).unwrap();
+        drop(source);
+        assert_eq!(std::fs::read(&path).unwrap(), contents);
     }
 
     #[tokio::test]
