@@ -39,7 +39,8 @@ async fn row(keyspace: &Keyspace, name: &str) -> (i64, uuid::Uuid) {
 /// The last of several quick reservations writes its watermark in the background (S18). That write
 /// would undo an earlier deletion.
 async fn delete_watermark(keyspace: &Keyspace, name: &str, value: i64) {
-    let (store, deadline) = (keyspace.store(), Instant::now() + TIMEOUT);
+    let store = keyspace.store();
+    let deadline = Instant::now() + TIMEOUT;
     let sequence = name.parse().unwrap();
     loop {
         let watermarks = store.read_watermarks("", &sequence, deadline).await.unwrap();
