@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
-use test_support::{SharedBuffer, assert_contains, certificate};
+use test_support::{SharedBuffer, assert_contains, assert_matches, certificate};
 use tracing::Level;
 
 use super::forwarder::Forwarder;
@@ -64,15 +64,15 @@ async fn failure(options: CqlOptions) -> (Error, String) {
 #[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
 async fn secured_failures_are_distinct_clear_and_in_time() {
     let (error, message) = failure(encrypted().user("cassandra")).await;
-    assert!(matches!(error, Error::Refused { .. }));
+    assert_matches!(error, Error::Refused { .. });
     assert!(message.contains("login refused") && message.contains("LSEQ_PASSWORD"), "{message}");
 
     let (error, message) = failure(encrypted()).await;
-    assert!(matches!(error, Error::Refused { .. }));
+    assert_matches!(error, Error::Refused { .. });
     assert!(message.contains("login needed") && message.contains("USER@HOST"), "{message}");
 
     let (error, message) = failure(plain().tls(file("other-ca.pem")).user("cassandra")).await;
-    assert!(matches!(error, Error::Refused { .. }));
+    assert_matches!(error, Error::Refused { .. });
     assert!(message.contains("not signed by a trusted authority"), "{message}");
 
     let (_, message) = failure(plain().user("cassandra")).await;
@@ -80,7 +80,7 @@ async fn secured_failures_are_distinct_clear_and_in_time() {
     assert!(message.contains("tls=true&ca=FILE"), "{message}");
 
     let (error, message) = failure(plain().tls(file("ca.pem")).user("cassandra")).await;
-    assert!(matches!(error, Error::Refused { .. }));
+    assert_matches!(error, Error::Refused { .. });
     assert!(message.contains("cert=FILE&key=FILE"), "{message}");
 }
 

@@ -131,6 +131,7 @@ async fn connect(
 
     // With several hosts, it is unknown which of them the driver has read its metadata from.
     let contact_point = prober.first_responder().filter(|_| options.hosts.len() == 1);
+    let tls_failure = prober.tls_failure();
     let usable = contacts.probes.iter().filter(|(_, probe)| probe.is_ok());
     let usable = usable.map(|(address, _)| *address).collect();
     let filter = Arc::new(DatacenterFilter::new(wait_for, AddressMap::of(options), usable));
@@ -158,7 +159,7 @@ async fn connect(
         session = builder.build().await;
     }
     translator.log_stalls();
-    let session = session.map_err(|error| reason::session(&error));
+    let session = session.map_err(|error| reason::session(&error).explained_by(tls_failure));
 
     // The driver reports only the last contact point's error, which may hide another node's bad
     // certificate. So log rejected certificates, unless the caller gets a definite refusal anyway.

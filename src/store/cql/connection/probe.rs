@@ -5,7 +5,6 @@
 //! session. Instead, nodes are probed concurrently, and one that lags far behind the first to
 //! respond is left for the driver to connect to in the background.
 
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -14,6 +13,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::reason::{self, Reason};
 use super::transport::Transport;
 use crate::runtime::boxed;
 
@@ -49,6 +49,8 @@ pub(super) struct Prober {
     round_trip: watch::Sender<Option<Duration>>,
     /// The address of that node.
     first_responder: OnceLock<SocketAddr>,
+    /// The first TLS error of any node.
+    tls_failure: OnceLock<Reason>,
 }
 
 impl Prober {
@@ -59,11 +61,16 @@ impl Prober {
             max_grace: connect_timeout / 3,
             round_trip: watch::Sender::new(None),
             first_responder: OnceLock::new(),
+            tls_failure: OnceLock::new(),
         }
     }
 
     pub(super) fn first_responder(&self) -> Option<SocketAddr> {
         self.first_responder.get().copied()
+    }
+
+    pub(super) fn tls_failure(&self) -> Option<Reason> {
+        self.tls_failure.get().cloned()
     }
 
     /// Fails only if `address` stalls. Other failures are left for the driver to report.
@@ -75,15 +82,14 @@ impl Prober {
         let round_trip = started.elapsed();
 
         let response = self.within(FIRST_RESPONSE, self.transport.ping(stream)).await;
-        let has_responded = match response.ok_or(Stall::Unresponsive)? {
-            Ok(()) => true,
+        if let Err(error) = response.ok_or(Stall::Unresponsive)? {
             // A TLS error is a response. A closed connection may come from a port forwarder.
-            Err(error) => error.kind() == ErrorKind::InvalidData,
-        };
-        if has_responded {
-            self.first_responder.get_or_init(|| address);
-            self.round_trip.send_modify(|first| *first = first.or(Some(round_trip)));
+            let Some(failure) = reason::tls(&error) else { return Ok(()) };
+            self.tls_failure.get_or_init(|| failure);
         }
+
+        self.first_responder.get_or_init(|| address);
+        self.round_trip.send_modify(|first| *first = first.or(Some(round_trip)));
         Ok(())
     }
 

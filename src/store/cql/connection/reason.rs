@@ -22,8 +22,11 @@ const ADD_TLS_HINT: &str = "add `tls=true&ca=FILE` to the store URL if the CQL p
 const CLOSED_HINT: &str = "check that the node is running and has finished starting; if its CQL \
     port uses TLS, add `tls=true&ca=FILE` to the store URL";
 
+const CLOSED: &str = "the connection was closed";
+const CLOSED_BEFORE_RESPONSE: &str = "the connection was closed before any response";
+
 /// A classified connection failure with an optional hint.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Reason {
     pub(crate) kind: StoreErrorKind,
     text: String,
@@ -44,6 +47,15 @@ impl Reason {
     /// Removes the advice to enable TLS, for a client that already uses it or has connected before.
     pub(crate) fn without_tls_hint(self) -> Self {
         Self { hint: self.hint.filter(|hint| ![ADD_TLS_HINT, CLOSED_HINT].contains(hint)), ..self }
+    }
+
+    /// Replaces a closed connection, whose cause is unknown, with the TLS error that a probe found.
+    ///
+    /// With TLS 1.3, a node rejects a client's certificate only after the client has completed its
+    /// handshake. The driver loses that error if it arrives before the first request is sent.
+    pub(super) fn explained_by(self, tls_failure: Option<Self>) -> Self {
+        let is_closed = [CLOSED, CLOSED_BEFORE_RESPONSE].contains(&self.text.as_str());
+        tls_failure.filter(|_| is_closed).unwrap_or(self)
     }
 
     /// Returns an error with `message` and this reason as its source.
@@ -145,9 +157,9 @@ fn broken(error: &BrokenConnectionError) -> Reason {
             | FrameHeaderParseError::UnknownResponseOpcode(_) => {
                 permanent("the server did not respond with CQL", ADD_TLS_HINT)
             }
-            _ => transient("the connection was closed"),
+            _ => transient(CLOSED),
         },
-        _ => transient("the connection was closed"),
+        _ => transient(CLOSED),
     }
 }
 
@@ -157,20 +169,20 @@ fn network(error: &io::Error) -> Reason {
     }
     match error.kind() {
         ErrorKind::ConnectionRefused => transient("connection refused"),
-        ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe => Reason {
-            hint: Some(CLOSED_HINT),
-            ..transient("the connection was closed before any response")
-        },
+        ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe => {
+            Reason { hint: Some(CLOSED_HINT), ..transient(CLOSED_BEFORE_RESPONSE) }
+        }
         _ => transient(error.to_string()),
     }
 }
 
+/// Classifies `error` if it is a TLS failure.
 #[cfg(feature = "tls")]
-fn tls(error: &io::Error) -> Option<Reason> {
+pub(super) fn tls(error: &io::Error) -> Option<Reason> {
     super::tls::reason(error).map(|(text, hint)| permanent(text, hint))
 }
 
 #[cfg(not(feature = "tls"))]
-fn tls(_: &io::Error) -> Option<Reason> {
+pub(super) fn tls(_: &io::Error) -> Option<Reason> {
     None
 }

@@ -3,7 +3,7 @@
 use std::io;
 
 use scylla::client::session_builder::SessionBuilder;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::options::CqlOptions;
@@ -41,18 +41,11 @@ impl Transport {
     }
 
     /// Waits for the server's first response on a new connection, and closes it.
-    pub(super) async fn ping(&self, mut stream: TcpStream) -> io::Result<()> {
+    pub(super) async fn ping(&self, stream: TcpStream) -> io::Result<()> {
         match self {
-            Self::Plaintext => {
-                stream.write_all(&OPTIONS_FRAME).await?;
-                // Leave room for the whole response, since unread data turns a close into a reset.
-                match stream.read_buf(&mut Vec::with_capacity(4096)).await? {
-                    0 => Err(io::ErrorKind::UnexpectedEof.into()),
-                    _ => Ok(()),
-                }
-            }
+            Self::Plaintext => request_options(stream).await,
             #[cfg(feature = "tls")]
-            Self::Tls(connector) => connector.ping(stream).await,
+            Self::Tls(connector) => request_options(connector.handshake(stream).await?).await,
         }
     }
 
@@ -64,4 +57,20 @@ impl Transport {
             Self::Tls(connector) => connector.log_rejections(),
         }
     }
+}
+
+/// Sends a request, waits for the response, and closes the connection.
+async fn request_options(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+    // The write fails if the node has closed the connection, but the read may still return why.
+    let _ = stream.write_all(&OPTIONS_FRAME).await;
+    let _ = stream.flush().await;
+
+    // Leave room for the whole response, since unread data turns a close into a reset.
+    if stream.read_buf(&mut Vec::with_capacity(4096)).await? == 0 {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+
+    // The node has responded, even if it has already closed the connection.
+    let _ = stream.shutdown().await;
+    Ok(())
 }

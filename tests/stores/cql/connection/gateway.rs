@@ -7,8 +7,11 @@ use std::time::Duration;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoClientAuth, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ServerConfig, SupportedProtocolVersion};
+use rustls::version::TLS13;
+use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
 use test_support::certificate;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -64,11 +67,29 @@ impl Gateway {
 
 /// Returns a TLS server that presents a test certificate, however invalid it is.
 pub(super) fn acceptor(name: &str, version: &'static SupportedProtocolVersion) -> TlsAcceptor {
+    verifying_acceptor(name, version, Arc::new(NoClientAuth))
+}
+
+/// Returns a TLS 1.3 server that requires a client certificate from the test authority.
+pub(super) fn mutual_acceptor(name: &str) -> TlsAcceptor {
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(certificate("ca")).unwrap()).unwrap();
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
+    verifying_acceptor(name, &TLS13, verifier.build().unwrap())
+}
+
+fn verifying_acceptor(
+    name: &str,
+    version: &'static SupportedProtocolVersion,
+    clients: Arc<dyn ClientCertVerifier>,
+) -> TlsAcceptor {
     let provider = Arc::new(default_provider());
     let chain = CertificateDer::pem_file_iter(certificate(name)).unwrap().map(Result::unwrap);
     let key = PrivateKeyDer::from_pem_file(certificate("key")).unwrap();
     let key = provider.key_provider.load_private_key(key).unwrap();
     let identity = SingleCertAndKey::from(CertifiedKey::new(chain.collect(), key));
     let config = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[version]);
-    Arc::new(config.unwrap().with_no_client_auth().with_cert_resolver(Arc::new(identity))).into()
+    let config = config.unwrap().with_client_cert_verifier(clients);
+    Arc::new(config.with_cert_resolver(Arc::new(identity))).into()
 }

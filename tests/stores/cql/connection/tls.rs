@@ -10,7 +10,7 @@ use rustls::{ALL_VERSIONS, SupportedProtocolVersion};
 use test_support::{SharedBuffer, assert_contains, assert_matches, certificate};
 use tracing::Level;
 
-use super::gateway::{Gateway, acceptor};
+use super::gateway::{Gateway, acceptor, mutual_acceptor};
 use super::{Network, connected_nodes, tls_query, wait_until};
 
 const IP: &str = "127.0.0.1";
@@ -103,6 +103,34 @@ async fn invalid_certificates_are_refused_in_every_mode() {
         for mode in ["verify-ca", "true&server_name=localhost"] {
             assert_refused(name, &tls_query(mode, ca), &expected).await;
         }
+    }
+}
+
+/// Whether the driver sees a node's TLS alert is a race. So only the first connection, which is the
+/// probe, gets the alert here. The others are closed without one.
+#[tokio::test]
+async fn rejected_client_is_refused_even_if_the_driver_misses_the_alert() {
+    let [expired, key] = ["expired", "key"].map(|name| certificate(name).display().to_string());
+    for (identity, alert) in [
+        (String::new(), "CertificateRequired"),
+        (format!("&cert={expired}&key={key}"), "CertificateExpired"),
+    ] {
+        let node = tokio::net::TcpListener::bind((IP, 0)).await.unwrap();
+        let query = tls_query("true", "ca");
+        let url = format!("cassandra://{}/shop?{query}{identity}", node.local_addr().unwrap());
+        tokio::spawn(async move {
+            let mut tls = mutual_acceptor("ip");
+            while let Ok((client, _)) = node.accept().await {
+                drop(tls.accept(client).await);
+                tls = acceptor("ip", &TLS13);
+            }
+        });
+
+        let error = CqlStore::connect(CqlOptions::from_url(&url).unwrap()).await.unwrap_err();
+
+        assert_matches!(error, Error::Refused { .. });
+        assert_contains!(error.hint().unwrap(), "cert=FILE&key=FILE");
+        assert_contains!(format!("{:#}", anyhow::Error::from(error)), alert);
     }
 }
 

@@ -13,9 +13,9 @@ use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, SignatureScheme};
-use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use self::verifier::{AcceptedNames, RejectionLog, Verifier};
 use super::host::Host;
@@ -58,14 +58,11 @@ impl Connector {
         Ok(Self { config: Arc::new(config), rejections })
     }
 
-    /// Performs the same handshake as the driver, and closes the connection.
-    pub(super) async fn ping(&self, stream: TcpStream) -> io::Result<()> {
+    /// Performs the same handshake as the driver.
+    pub(super) async fn handshake(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         stream.set_nodelay(true)?;
         let node = stream.peer_addr()?.ip().into();
-        let mut stream = TlsConnector::from(self.config.clone()).connect(node, stream).await?;
-        // The node has responded, even if it has already closed the connection.
-        let _ = stream.shutdown().await;
-        Ok(())
+        TlsConnector::from(self.config.clone()).connect(node, stream).await
     }
 
     pub(super) fn log_rejections(&self) {
