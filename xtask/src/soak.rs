@@ -55,6 +55,8 @@ With --leases, clients repeatedly acquire a lease and increment a row that check
 token. The run fails on a lost update, an accepted stale token, overlapping holders, or a row that
 makes no progress for two TTLs after a fault heals.
 
+If the next fault begins before a sequence or row has recovered, its time counts from then.
+
 `partition` and `clock` require Linux, root, nftables, faketime and the Maven backend.")]
 pub(crate) struct Options {
     /// Length of the run, such as 90s or 20m

@@ -69,7 +69,7 @@ impl IdResults {
             sequences: soak.sequences,
             check: lseq.check(&files, &soak.dir.join("check.json"))?,
             activity,
-            last_heal: run_log.injected.healed.last().map_or(0, |(time, _)| *time),
+            last_heal: run_log.injected.healed.last().map_or(0, |fault| fault.healed),
             reserved,
             after_heal: progress.longest_after(&run_log.injected.healed, run_log.end),
             progress,

@@ -29,10 +29,17 @@ const LONGEST_STEP: Duration = Duration::from_secs(45);
 pub(super) struct FaultLog {
     /// The number of verified faults of each kind.
     pub(super) faults: BTreeMap<FaultKind, u64>,
-    /// The time at which each fault healed, on the history clock, and its description.
-    pub(super) healed: Vec<(u64, String)>,
+    /// The verified faults, in order.
+    pub(super) healed: Vec<HealedFault>,
     /// The largest write time skew observed, which shows that a skewed clock was actually used.
     pub(super) written_ahead: Duration,
+}
+
+/// A fault that is over. Its times are on the history clock.
+pub(super) struct HealedFault {
+    pub(super) began: u64,
+    pub(super) healed: u64,
+    pub(super) description: String,
 }
 
 /// The numbered processes that use the cluster.
@@ -99,8 +106,9 @@ impl Nemesis<'_> {
     }
 
     fn inject(&self, step: &Step, injected: &mut FaultLog) -> anyhow::Result<()> {
-        let target = step.to_string();
-        let operation = self.recorder.nemesis(&step.kind.fault(), None, Some(&target));
+        let description = step.to_string();
+        let began = self.recorder.now();
+        let operation = self.recorder.nemesis(&step.kind.fault(), None, Some(&description));
         let happened = match (&step.target, step.kind) {
             (Target::Node(node), FaultKind::Kill) => self.kill(*node, step.length),
             (Target::Node(node), FaultKind::Pause) => self.pause(*node, step.length),
@@ -128,7 +136,7 @@ impl Nemesis<'_> {
             }
         }
 
-        injected.healed.push((self.recorder.now(), target));
+        injected.healed.push(HealedFault { began, healed: self.recorder.now(), description });
         *injected.faults.entry(step.kind).or_default() += 1;
 
         // Wait for the node to rejoin before injecting the next fault.

@@ -10,6 +10,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use lamport_seq::history::event::Event;
 
+use super::nemesis::HealedFault;
+
 /// The failure reason recorded for an attempt that lost a race.
 const CONFLICT: &str = "conflict";
 
@@ -35,7 +37,7 @@ pub(super) struct Activity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Stall {
     pub(super) duration: Duration,
-    /// The sequence and the preceding fault.
+    /// The sequence and the latest fault.
     pub(super) description: String,
 }
 
@@ -107,20 +109,27 @@ impl Progress {
         self.reserved.len()
     }
 
-    /// Returns the longest time from one of the sorted `moments` to a sequence's next reservation,
-    /// or to `end` if there is none. A stall that spans a later moment is measured from that
-    /// moment, because another fault intervened.
-    pub(super) fn longest_after(&self, moments: &[(u64, String)], end: u64) -> Option<Stall> {
-        let stalls = moments.iter().enumerate().flat_map(|(index, (moment, description))| {
-            let later = moments.get(index + 1).map_or(u64::MAX, |(later, _)| *later);
+    /// Returns the longest time from the healing of one of the sorted `faults` to a sequence's next
+    /// reservation, or to `end` if there is none.
+    ///
+    /// The next fault can begin before a sequence has recovered, such as during the takeover of a
+    /// lease. Their delays then add up, so the time counts from the start of that fault instead, or
+    /// from its healing if the stall lasts that long.
+    pub(super) fn longest_after(&self, faults: &[HealedFault], end: u64) -> Option<Stall> {
+        let stalls = faults.iter().enumerate().flat_map(|(index, fault)| {
+            let next_fault = faults.get(index + 1);
             self.reserved.iter().filter_map(move |(sequence, times)| {
-                let next = times.partition_point(|time| time < moment);
-                let next = times.get(next).copied().unwrap_or(end);
-                let duration = Duration::from_nanos(next.saturating_sub(*moment));
-                (next <= later).then(|| Stall {
-                    duration,
-                    description: format!("{sequence} after {description}"),
-                })
+                let resumed = times.partition_point(|time| *time < fault.healed);
+                let resumed = times.get(resumed).copied().unwrap_or(end);
+                let (since, description) = match next_fault {
+                    Some(next) if resumed > next.healed => return None,
+                    Some(next) if resumed > next.began => {
+                        (next.began, format!("{sequence} during {}", next.description))
+                    }
+                    _ => (fault.healed, format!("{sequence} after {}", fault.description)),
+                };
+                let duration = Duration::from_nanos(resumed.saturating_sub(since));
+                Some(Stall { duration, description })
             })
         });
         stalls.max_by_key(|stall| stall.duration)
@@ -149,6 +158,7 @@ struct Run {
 mod tests {
     use super::*;
 
+    const SECOND: u64 = 1_000_000_000;
     const PROCESS: &str = r#"{"process":{"format":1,"client":"a","run":"00000000-0000-8000-8000-000000000001","boot_id":"b","time_namespace":"n"}}"#;
 
     fn open(generator: u32, sequence: &str) -> String {
@@ -176,34 +186,54 @@ mod tests {
         progress
     }
 
+    fn fault(description: &str, began: u64, healed: u64) -> HealedFault {
+        let description = description.to_owned();
+        HealedFault { began: began * SECOND, healed: healed * SECOND, description }
+    }
+
     #[test]
     fn finds_the_longest_stall_after_a_fault() {
-        let second = 1_000_000_000;
         let progress = progress(&[
             PROCESS.to_owned(),
             open(1, "s1"),
             open(2, "s2"),
             reserve(1, 1),
-            ok(1, second),
+            ok(1, SECOND),
             reserve(2, 2),
-            ok(2, 2 * second),
+            ok(2, 2 * SECOND),
             PROCESS.to_owned(),
             open(1, "s2"),
             reserve(1, 1),
-            ok(1, 7 * second),
+            ok(1, 7 * SECOND),
         ]);
         assert_eq!(progress.sequences(), 2);
-        let heals = [(second, "kill".to_owned()), (3 * second, "pause".to_owned())];
-        let stall = progress.longest_after(&heals[..1], 9 * second).unwrap();
+        let heals = [fault("kill", 0, 1), fault("pause", 2, 3)];
+        let stall = progress.longest_after(&heals[..1], 9 * SECOND).unwrap();
         assert_eq!((stall.duration.as_secs(), &*stall.description), (1, "s2 after kill"));
         // s1 makes no progress from the second fault to the end.
-        let stall = progress.longest_after(&heals, 9 * second).unwrap();
+        let stall = progress.longest_after(&heals, 9 * SECOND).unwrap();
         assert_eq!((stall.duration.as_secs(), &*stall.description), (6, "s1 after pause"));
         // A stall that spans two faults is measured from the later one.
-        let heals = [(3 * second, "kill".to_owned()), (8 * second, "pause".to_owned())];
-        let stall = progress.longest_after(&heals, 9 * second).unwrap();
+        let heals = [fault("kill", 2, 3), fault("pause", 7, 8)];
+        let stall = progress.longest_after(&heals, 9 * SECOND).unwrap();
         assert_eq!((stall.duration.as_secs(), &*stall.description), (4, "s2 after kill"));
         assert_eq!(progress.longest().unwrap().duration.as_secs(), 5);
+    }
+
+    #[test]
+    fn a_fault_that_interrupts_a_recovery_restarts_its_time() {
+        let faults = [fault("restart-client", 0, 0), fault("kill", 5, 35)];
+        let longest = |resumed: u64| {
+            let mut progress = Progress::default();
+            progress.add("row 1", resumed * SECOND);
+            progress.add("row 1", 35 * SECOND);
+            let stall = progress.longest_after(&faults, 50 * SECOND).unwrap();
+            (stall.duration.as_secs(), stall.description)
+        };
+        assert_eq!(longest(4), (4, "row 1 after restart-client".to_owned()));
+        assert_eq!(longest(11), (6, "row 1 during kill".to_owned()));
+        // The row must still recover while the node is down.
+        assert_eq!(longest(25), (20, "row 1 during kill".to_owned()));
     }
 
     #[test]
