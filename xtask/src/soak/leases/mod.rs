@@ -36,8 +36,11 @@ pub(super) fn command(work: &Work, client: u16) -> Command {
 pub(super) fn prepare(soak: &Soak, spec: &ClusterSpec) -> anyhow::Result<()> {
     let node = Connection::open(spec, 1)?;
     node.run("DROP TABLE IF EXISTS soak.rows", Consistency::One)?;
+    // With the default `speculative_retry`, a job can wait seconds for a node that has just been
+    // killed, and the lease would be blamed for that stall.
     node.run(
-        "CREATE TABLE soak.rows (id int PRIMARY KEY, fence bigint, updates bigint)",
+        "CREATE TABLE soak.rows (id int PRIMARY KEY, fence bigint, updates bigint) \
+         WITH speculative_retry = '50ms'",
         Consistency::One,
     )?;
     // Wait for schema agreement before inserting.
