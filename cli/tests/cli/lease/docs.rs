@@ -101,7 +101,8 @@ fn live_cassandra_fence_rejects_stale_tokens() {
     // On ScyllaDB, the first transaction on a table can time out while its Paxos table is created.
     let no_op = [format!("DELETE FROM {table} WHERE id = 0 IF EXISTS")];
     wait_until("the table accepts transactions", || plain(&no_op).is_ok());
-    let with_stale_token = |statement: &str| statement.replace("34", "33");
+    // The keyspace's name can contain the token's digits too.
+    let with_stale_token = |statement: &str| statement.replace(" 34", " 33");
     assert!(!is_applied(&first.replace("id = 1", "id = 2")), "must not create a row");
     assert!(is_applied(&with_stale_token(&first)));
     assert!(!is_applied(&first), "only for a row without a fence");
