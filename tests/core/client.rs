@@ -3,36 +3,51 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Recovery, RecoveryOptions};
+use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, declare};
 use lamport_seq::store::{Notices, Row, Store, WatermarkOptions};
-use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{
     Advance, Catalog, Client, Definition, Error, Follower, LamportTimestamp, SequenceName, State,
     StoreHandle, TryNextError,
 };
 use test_support::faulty::orders;
+use test_support::outage::Databases;
+use test_support::panicking::Panicking;
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::{Instant, sleep, timeout};
 
-/// A store with a watermark store, the sequence `orders` and the per-key sequence `tickets`.
-#[derive(Default)]
+const SKIP: Declaration = Declaration::Skip { allows_keys: true };
+/// Longer than a skip takes to reach the disk.
+const RECOVERY_TIME: Duration = Duration::from_secs(60);
+
+/// A store with the sequence `orders` and the per-key sequence `tickets`. It has a node if it skips
+/// ahead, and otherwise a watermark store.
 struct Site {
-    rows: MemoryStore,
-    independent: MemoryStore,
+    store: Panicking,
+    options: WatermarkOptions,
 }
 
 impl Site {
-    async fn start(auto_recover: bool) -> (Self, Client) {
-        let site = Self::default();
+    async fn start(declaration: Declaration) -> (Self, Client) {
+        let mut site = Self { store: Panicking::default(), options: WatermarkOptions::default() };
+        if declaration == SKIP {
+            site.store.start_node();
+        } else {
+            site.options = Databases::undeclared().options();
+        }
+        if declaration != Declaration::None {
+            declare(&site.operator(), declaration).await.unwrap();
+        }
+
         site.operator().create("orders", Definition::default()).await.unwrap();
         site.operator().create_per_key("tickets", Definition::default()).await.unwrap();
-        let client = Client::from_handle(site.handle()).auto_recover(auto_recover).await.unwrap();
+        let client = Client::from_handle(site.handle()).await.unwrap();
         (site, client)
     }
 
     fn handle(&self) -> StoreHandle {
-        let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
-        StoreHandle::new(self.rows.clone()).with_watermarks(options)
+        StoreHandle::with_clock(Intercepted(self.store.clone()), Arc::new(SimulatedClock::new()))
+            .with_watermarks(self.options.clone())
     }
 
     fn operator(&self) -> Catalog {
@@ -40,9 +55,17 @@ impl Site {
     }
 
     async fn set_back(&self, name: &SequenceName, value: i64) {
-        let row = self.rows.read(name, Instant::now()).await.unwrap().unwrap();
+        let row = self.store.memory.read(name, Instant::now()).await.unwrap().unwrap();
         let timestamp = LamportTimestamp { value, ..row.timestamp };
-        self.rows.tamper(name, Some(Row { timestamp, ..row }));
+        self.store.memory.tamper(name, Some(Row { timestamp, ..row }));
+    }
+
+    /// Makes `orders` skip ahead, and then sets it back to `value`. If that is less than a margin
+    /// behind the skip, and no ID is lost, a client stops and then recovers by itself (S25).
+    async fn lose_skip(&self, value: i64) {
+        self.store.start_node();
+        sleep(RECOVERY_TIME).await;
+        self.set_back(&orders(), value).await;
     }
 
     async fn recover(&self) {
@@ -58,21 +81,21 @@ async fn settle() {
 
 #[tokio::test(start_paused = true)]
 async fn s20_clones_continue_after_each_automatic_recovery() {
-    let (site, client) = Site::start(true).await;
+    let (site, client) = Site::start(SKIP).await;
     let sequence = client.sequence("orders").block_size(10).prefetch(false).await.unwrap();
     let (clone, mut local) = (sequence.clone(), sequence.local());
     // The sequences keep the background work alive.
     drop(client);
     for _ in 0..3 {
         let last = sequence.reserve(100).await.unwrap().last();
-        site.set_back(&orders(), 0).await;
+        site.lose_skip(last + 1).await;
         let error = clone.next_id().await.unwrap_err();
         assert!(matches!(error, Error::Recovering { .. }) && error.is_retryable(), "{error}");
         assert!(sequence.reserve(1).await.unwrap_err().is_retryable());
         assert!(local.next_id().await.unwrap_err().is_retryable());
         assert!(matches!(sequence.try_next_id(), Err(TryNextError::Empty)));
         assert!(matches!(sequence.state(), State::Recovering));
-        settle().await;
+        sleep(RECOVERY_TIME).await;
         assert!(matches!(sequence.state(), State::Ready));
         let first = clone.next_id().await.unwrap();
         assert!(first > last, "{first} follows {last}");
@@ -82,8 +105,18 @@ async fn s20_clones_continue_after_each_automatic_recovery() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s20_keys_continue_after_an_automatic_recovery() {
-    let (site, client) = Site::start(true).await;
+async fn s30_keys_continue_after_a_repair() {
+    let (site, client) = Site::start(Declaration::Independent).await;
+    let tickets = client.per_key("tickets").await.unwrap();
+    assert_eq!(tickets.key("acme").await.unwrap().reserve(5).await.unwrap().last(), 5);
+    site.set_back(&"tickets:acme".parse().unwrap(), 1).await;
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 6);
+    assert_eq!(tickets.next_id("globex").await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_keys_are_retryable_until_automatic_recovery_leaves_them_to_an_operator() {
+    let (site, client) = Site::start(SKIP).await;
     let tickets = client.per_key("tickets").await.unwrap();
     assert_eq!(tickets.key("acme").await.unwrap().reserve(5).await.unwrap().last(), 5);
     site.set_back(&"tickets:acme".parse().unwrap(), 1).await;
@@ -93,22 +126,23 @@ async fn s20_keys_continue_after_an_automatic_recovery() {
     }
     assert!(matches!(tickets.state(), State::Recovering));
     settle().await;
+    assert!(matches!(tickets.state(), State::Stopped { .. }));
+    site.recover().await;
     assert_eq!(tickets.next_id("acme").await.unwrap(), 6);
 }
 
 #[tokio::test(start_paused = true)]
 async fn s20_opening_during_an_automatic_recovery_is_retryable() {
-    let (site, client) = Site::start(true).await;
-    site.operator().advance("orders", Advance::above(500)).await.unwrap();
-    site.set_back(&orders(), 0).await;
+    let (site, client) = Site::start(SKIP).await;
+    site.lose_skip(500).await;
     assert!(client.sequence("orders").await.unwrap_err().is_retryable());
-    settle().await;
-    assert!(client.sequence("orders").await.unwrap().next_id().await.unwrap() > 500);
+    sleep(RECOVERY_TIME).await;
+    assert!(client.sequence("orders").await.unwrap().next_id().await.unwrap() > 1_000_000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn s14_s20_a_stop_lasts_until_an_operator_recovers_and_keeps_the_floor() {
-    let (site, client) = Site::start(false).await;
+    let (site, client) = Site::start(Declaration::None).await;
     let sequence = client.sequence("orders").await.unwrap();
     sequence.reserve(100).await.unwrap();
     sequence.observe(90_000).unwrap();
@@ -138,8 +172,9 @@ async fn s20_a_call_waits_while_a_recovered_sequence_is_opened_again() {
             Some(&self.0)
         }
     }
-    let (site, _) = Site::start(false).await;
-    let client = Client::from_handle(Intercepted(Slow(site.rows.clone())).into()).await.unwrap();
+    let (site, _) = Site::start(Declaration::None).await;
+    let client =
+        Client::from_handle(Intercepted(Slow(site.store.memory.clone())).into()).await.unwrap();
     let sequence = client.sequence("orders").await.unwrap();
     site.operator().drop("orders").await.unwrap();
     settle().await;
@@ -156,7 +191,7 @@ async fn s20_a_call_waits_while_a_recovered_sequence_is_opened_again() {
 
 #[tokio::test(start_paused = true)]
 async fn s27_a_dropped_sequence_stays_stopped_until_it_is_revived() {
-    let (site, client) = Site::start(true).await;
+    let (site, client) = Site::start(Declaration::Independent).await;
     let sequence = client.sequence("orders").await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     site.operator().drop("orders").await.unwrap();
@@ -170,7 +205,7 @@ async fn s27_a_dropped_sequence_stays_stopped_until_it_is_revived() {
 
 #[tokio::test(start_paused = true)]
 async fn s27_a_drop_is_not_reported_as_a_recovery() {
-    let (site, client) = Site::start(true).await;
+    let (site, client) = Site::start(Declaration::Independent).await;
     let tickets = client.per_key("tickets").await.unwrap();
     site.operator().drop("tickets").await.unwrap();
     let error = tickets.next_id("acme").await.unwrap_err();
@@ -179,13 +214,13 @@ async fn s27_a_drop_is_not_reported_as_a_recovery() {
 
 #[tokio::test(start_paused = true)]
 async fn s10_a_sequence_does_not_continue_under_an_unexpected_definition() {
-    let (site, client) = Site::start(false).await;
+    let (site, client) = Site::start(Declaration::None).await;
     let sequence = client.sequence("orders").expect(Definition::default()).await.unwrap();
     site.operator().drop("orders").await.unwrap();
     settle().await;
     let by_two = Definition::builder().increment_by(2).build().unwrap();
-    let row = site.rows.read(&orders(), Instant::now()).await.unwrap().unwrap();
-    site.rows.tamper(&orders(), Some(Row { definition: Some(by_two), ..row }));
+    let row = site.store.memory.read(&orders(), Instant::now()).await.unwrap().unwrap();
+    site.store.memory.tamper(&orders(), Some(Row { definition: Some(by_two), ..row }));
     site.operator().advance("orders", Advance::above(701).recreate(by_two)).await.unwrap();
     settle().await;
     let error = sequence.next_id().await.unwrap_err();
@@ -194,10 +229,10 @@ async fn s10_a_sequence_does_not_continue_under_an_unexpected_definition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s26_a_client_without_the_independent_store_is_refused() {
-    let (site, _registered) = Site::start(true).await;
+async fn s32_a_client_without_the_independent_store_is_refused() {
+    let (site, _client) = Site::start(Declaration::Independent).await;
     settle().await;
-    let error = Client::from_handle(site.rows.clone().into()).await.unwrap_err();
+    let error = Client::from_handle(site.store.memory.clone().into()).await.unwrap_err();
     assert!(error.hint().unwrap().contains("LSEQ_WATERMARK_STORE"), "{error}");
     let error = Client::from_handle(site.handle()).watermark_scope("other").await.unwrap_err();
     assert!(
@@ -208,7 +243,7 @@ async fn s26_a_client_without_the_independent_store_is_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_closes_recovered_sequences_and_records_their_ids() {
-    let (site, client) = Site::start(false).await;
+    let (site, client) = Site::start(Declaration::None).await;
     let (sequence, tickets) =
         (client.sequence("orders").await.unwrap(), client.per_key("tickets").await.unwrap());
     sequence.reserve(100).await.unwrap();
@@ -231,7 +266,7 @@ async fn shutdown_closes_recovered_sequences_and_records_their_ids() {
 #[tokio::test(start_paused = true)]
 async fn background_work_ends_with_the_last_sequence() {
     let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
-    let (_, client) = Site::start(true).await;
+    let (_, client) = Site::start(Declaration::Independent).await;
     let sequence = client.sequence("orders").await.unwrap();
     drop(client);
     settle().await;

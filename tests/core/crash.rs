@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::{BoxFuture, admin};
 use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, Source, declare};
 use lamport_seq::store::{
     DurableWatermark, NodeStatus, Nodes, Records, Row, Store, StoreError, StoreErrorKind,
@@ -22,6 +22,7 @@ use lamport_seq::{
     StoreHandle,
 };
 use test_support::faulty::orders;
+use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -161,23 +162,7 @@ impl WatermarkStore for Site {
     }
 }
 
-/// Without a declaration, nothing waits for the disk, so a crash must not lose a whole reserve.
-#[tokio::test(start_paused = true)]
-async fn s25_a_reserve_grows_by_less_than_the_margin_while_it_can_be_lost() {
-    let (site, store, _) = client().await;
-    let sequence = Sequence::open(&store, orders()).ahead(60 * MINUTE).await.unwrap();
-    for _ in 0..80 {
-        let before = site.row().await.timestamp.value;
-        for _ in 0..15 {
-            sequence.next_ids(500).await.unwrap();
-            sleep(Duration::from_secs(1)).await;
-        }
-        assert!(site.row().await.timestamp.value - before < 150_000);
-    }
-    assert!(sequence.buffered() > 500 * 3500, "{:?}", sequence.statistics());
-}
-
-/// Returns a site and a client of it that recovers automatically, and has issued ID 1.
+/// Returns a site and a client of it that skips ahead, and has issued ID 1.
 async fn client() -> (Arc<Site>, StoreHandle, Sequence) {
     client_of(Definition::default()).await
 }
@@ -187,8 +172,9 @@ async fn client_of(definition: Definition) -> (Arc<Site>, StoreHandle, Sequence)
     let node = Intercepted(Node(site.clone()));
     let store = StoreHandle::with_clock(node, Arc::new(SimulatedClock::new()))
         .with_watermarks(WatermarkOptions::default().host(site.clone()));
+    declare(&Catalog::new(&store), SKIP).await.unwrap();
     Catalog::new(&store).create(orders(), definition).await.unwrap();
-    tokio::spawn(Follower::new(&store).await.auto_recover().run());
+    tokio::spawn(admin::recover_if_declared(Follower::new(&store).await).run());
     let open = Sequence::open(&store, orders()).block_size(1).prefetch(false).timeout(MINUTE);
     let sequence = open.await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
@@ -239,9 +225,9 @@ async fn s25_a_restore_to_before_a_skip_stops_the_sequence() {
 #[tokio::test(start_paused = true)]
 async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
     let (bounded, options) =
-        (Definition::builder().max_value(99_999_999), RecoveryOptions::default());
+        (Definition::builder().max_value(9_999_999), RecoveryOptions::default());
     let descending =
-        Definition::builder().start_value(1).max_value(1).min_value(-9_999_999).increment_by(-1);
+        Definition::builder().start_value(1).max_value(1).min_value(-9_999_998).increment_by(-1);
     for (definition, options, next) in [
         (bounded.clone(), options.clone().margin(500), 502),
         (bounded, options.clone().complete(true), 2),
@@ -251,7 +237,7 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
         // Another host may have reserved IDs that the crash has lost.
         site.restart();
         sleep(MINUTE).await;
-        let other_host = StoreHandle::new(Intercepted(Node(site.clone())));
+        let other_host = connect(&site);
         for error in [
             sequence.next_id().await.unwrap_err(),
             Sequence::open(&other_host.fresh(), orders()).await.unwrap_err(),
@@ -288,8 +274,14 @@ async fn undeclared() -> Arc<Site> {
 }
 
 async fn declared() -> Arc<Site> {
-    let site = undeclared().await;
-    declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+    declared_as(SKIP).await
+}
+
+async fn declared_as(declaration: Declaration) -> Arc<Site> {
+    let site = Arc::default();
+    let catalog = Catalog::new(&connect(&site));
+    declare(&catalog, declaration).await.unwrap();
+    catalog.create(orders(), Definition::default()).await.unwrap();
     site
 }
 
@@ -396,7 +388,7 @@ async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
     declare(&catalog, Declaration::Independent).await.unwrap();
     site.polls.store(0, Relaxed);
     catalog.create(orders(), Definition::default()).await.unwrap();
-    let _follower = Follower::new(&store).await.auto_recover();
+    let _follower = admin::recover_if_declared(Follower::new(&store).await);
     assert_eq!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap(), 1);
     assert_eq!(site.polls.load(Relaxed), 0);
 }
@@ -599,15 +591,14 @@ async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
 
 /// Opens `count` sequences, each of which issues ID 1. Returns them with their rows before that.
 async fn open_many(site: &Site, store: &StoreHandle, count: usize) -> Vec<(Sequence, Row)> {
-    let mut opened = Vec::new();
-    for number in 0..count {
+    let opened = (0..count).map(async |number| {
         let open = Sequence::open(store, format!("s{number}")).timeout(10 * MINUTE);
         let sequence = open.create_if_missing(Definition::default()).await.unwrap();
         let old = site.rows.read(sequence.name(), Instant::now() + MINUTE).await.unwrap().unwrap();
         sequence.reserve(1).await.unwrap();
-        opened.push((sequence, old));
-    }
-    opened
+        (sequence, old)
+    });
+    futures::future::join_all(opened).await
 }
 
 /// Loses the reservations of `opened`, and makes every later read of a row take time.
@@ -626,10 +617,15 @@ async fn assert_wait_does_not_grow(wait: impl AsyncFn(usize) -> Duration) {
 }
 
 /// Returns how long four callers of a running client wait after a crash.
-async fn wait_of_callers(options: WatermarkOptions, count: usize) -> Duration {
+async fn wait_of_callers(
+    declaration: Declaration,
+    options: WatermarkOptions,
+    count: usize,
+) -> Duration {
     let site = Arc::default();
     let store = connect(&site).with_watermarks(options);
-    let follower = tokio::spawn(Follower::new(&store).await.auto_recover().run());
+    declare(&Catalog::new(&store), declaration).await.unwrap();
+    let follower = tokio::spawn(admin::recover_if_declared(Follower::new(&store).await).run());
     let opened = open_many(&site, &store, count).await;
     crash(&site, &opened);
     // The recovery of all sequences is under way when the callers arrive.
@@ -654,21 +650,22 @@ async fn wait_of_callers(options: WatermarkOptions, count: usize) -> Duration {
 
 #[tokio::test(start_paused = true)]
 async fn s25_a_caller_does_not_wait_for_other_sequences() {
-    assert_wait_does_not_grow(|count| wait_of_callers(WatermarkOptions::default(), count)).await;
+    assert_wait_does_not_grow(|count| wait_of_callers(SKIP, WatermarkOptions::default(), count))
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn s26_a_caller_does_not_wait_for_other_sequences() {
-    let options = || WatermarkOptions::default().independent(Arc::new(MemoryStore::new()));
-    assert_wait_does_not_grow(|count| wait_of_callers(options(), count)).await;
+async fn s30_a_caller_does_not_wait_for_other_sequences() {
+    let options = || Databases::undeclared().options();
+    assert_wait_does_not_grow(|count| wait_of_callers(Declaration::Independent, options(), count))
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn s25_a_command_does_not_wait_for_other_sequences_and_leaves_them_due() {
     assert_wait_does_not_grow(async |count| {
-        let site = undeclared().await;
+        let site = declared().await;
         let opened = open_many(&site, &connect(&site), count).await;
-        declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
         crash(&site, &opened);
         drop(opened);
         let mut longest = Duration::ZERO;
@@ -686,12 +683,11 @@ async fn s25_a_command_does_not_wait_for_other_sequences_and_leaves_them_due() {
 
 #[tokio::test(start_paused = true)]
 async fn s25_a_request_during_the_skip_stops_neither_a_key_nor_a_new_sequence() {
-    let site = undeclared().await;
+    let site = declared_as(Declaration::Skip { allows_keys: true }).await;
     let catalog = Catalog::new(&connect(&site));
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
     let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
     tickets.next_id("a").await.unwrap();
-    declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
     drop((catalog, tickets));
     crash(&site, &[]);
     let (store, bounded) = (connect(&site), Definition::builder().max_value(9).build().unwrap());

@@ -10,7 +10,7 @@ use lamport_seq::store::{
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Definition, Follower, LamportTimestamp, Sequence, SequenceName, State,
-    StoreHandle, Verify,
+    StoreHandle,
 };
 use test_support::faulty::{FaultyStore, orders, tens};
 use test_support::{Intercepted, Interceptor, SharedBuffer, StoreResult, take};
@@ -154,8 +154,7 @@ async fn s20_advance_discards_only_that_sequences_buffer() {
 #[tokio::test(start_paused = true)]
 async fn s20_advance_that_does_not_move_the_row_covers_a_reservation_in_flight() {
     let (cluster, mut follower, store) = Cluster::start().await;
-    let builder = tens(&store).verify(Verify::OnDoubt);
-    let sequence = builder.create_if_missing(Definition::default()).await.unwrap();
+    let sequence = tens(&store).create_if_missing(Definition::default()).await.unwrap();
     let (id, _) = tokio::join!(sequence.next_id(), async {
         sleep(Duration::from_millis(50)).await;
         cluster.advance(5).await;

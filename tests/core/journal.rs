@@ -1,20 +1,21 @@
-//! Drops, moves and registration hold after a restore (S27), and one move locks a store (S28).
+//! Drops, moves and declarations hold after a restore (S27), and one move locks a store (S28).
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::join_all;
-use lamport_seq::recovery::{Action, Recovery, RecoveryOptions, Transfer};
+use lamport_seq::recovery::{Action, Declaration, Recovery, RecoveryOptions, Transfer, declare};
 use lamport_seq::store::{
     DurableWatermark, Row, Store, StoreFuture, StoreIdentity, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Definition, Error, PerKeySequence, Sequence, SequenceName, StopCause,
-    StoreHandle, Verify,
+    StoreHandle,
 };
 use test_support::faulty::orders;
+use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor, assert_contains};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -241,31 +242,6 @@ async fn s27_a_drop_in_a_clone_stops_only_the_clients_that_share_its_evidence() 
     assert_eq!(original.next_id(&nowhere()).await.unwrap(), 2);
 }
 
-#[tokio::test(start_paused = true)]
-async fn s27_an_unverified_client_stops_after_a_drop_or_a_move() {
-    for is_move in [false, true] {
-        let cluster = Cluster::in_use(&nowhere()).await;
-        // Without the table, only the row can stop this client.
-        let store = StoreHandle::new(Intercepted(WithoutTable(cluster.rows.clone())));
-        let running = Sequence::open(&store, orders()).verify(Verify::OnDoubt).await.unwrap();
-        assert_eq!(running.next_id().await.unwrap(), 2);
-        if is_move {
-            cluster.move_to(&Cluster::new("new", 2), &nowhere()).await.unwrap();
-        } else {
-            cluster.catalog(&nowhere()).drop(orders()).await.unwrap();
-        }
-        assert_dropped(running.next_id().await);
-    }
-}
-
-struct WithoutTable(MemoryStore);
-
-impl Interceptor for WithoutTable {
-    fn inner(&self) -> &dyn Store {
-        &self.0
-    }
-}
-
 /// The target may have the source's names, or share its scope by an option.
 #[tokio::test(start_paused = true)]
 async fn s27_a_move_holds_after_a_restore_whatever_the_target_shares() {
@@ -294,11 +270,11 @@ async fn s27_a_move_holds_after_a_restore_whatever_the_target_shares() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s27_registration_fixes_the_scope_and_follows_a_restore_and_a_move() {
-    let options = independent();
+async fn s27_a_declaration_fixes_the_scope_and_follows_a_restore_and_a_move() {
+    let options = Databases::undeclared().options();
     let cluster = Cluster::in_use(&options).await;
     let backup = cluster.back_up().await;
-    cluster.handle(&options).register_independent_store(SECOND).await.unwrap();
+    declare(&cluster.catalog(&options), Declaration::Independent).await.unwrap();
     cluster.next_id(&options).await.unwrap();
     let refusal =
         async |cluster: &Cluster, options| format!("{:?}", cluster.next_id(&options).await);

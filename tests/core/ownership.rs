@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lamport_seq::store::{Row, WriteTimes};
 use lamport_seq::testing::Entropy;
-use lamport_seq::{Catalog, Error, LamportTimestamp, StopCause, Verify};
+use lamport_seq::{Catalog, Error, LamportTimestamp, StopCause};
 use test_support::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
 use test_support::{assert_distinct, assert_matches, stop_cause, take};
 use uuid::Uuid;
@@ -168,15 +168,6 @@ async fn s7_applied_but_not_in_the_row_is_a_stop() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::Shadowed]);
     assert_matches!(stop_cause(sequence.next_id().await), StopCause::Shadowed { .. });
-}
-
-#[tokio::test(start_paused = true)]
-async fn s7_without_verification_a_shadowed_write_causes_a_duplicate() {
-    let store = FaultyStore::new();
-    let first = tens(&store.handle()).verify(Verify::OnDoubt).await.unwrap();
-    let second = tens(&store.handle()).await.unwrap();
-    store.next_swaps([Fault::Shadowed]);
-    assert_eq!(first.next_id().await.unwrap(), second.next_id().await.unwrap());
 }
 
 #[tokio::test(start_paused = true)]

@@ -39,8 +39,9 @@ impl Site {
     async fn skipping_ahead() -> Self {
         let store = Panicking::default();
         store.start_node();
-        let client = Client::from_handle(handle(&store)).auto_recover(true).await.unwrap();
-        Self::start(client, store).await
+        let declaration = Declaration::Skip { allows_keys: false };
+        declare(&Catalog::new(&handle(&store)), declaration).await.unwrap();
+        Self::start(Client::from_handle(handle(&store)).await.unwrap(), store).await
     }
 
     /// Returns a site whose store has lost a key, which only a comparison can find.
@@ -158,8 +159,7 @@ async fn s24_the_node_watcher_remembers_start_times_that_the_store_has_lost() {
 #[tokio::test(start_paused = true)]
 async fn s24_the_node_watcher_notices_a_crash_that_another_client_has_recorded() {
     let site = Site::skipping_ahead().await;
-    let other = Client::from_handle(handle(&site.store.for_other_client()));
-    let _other = other.auto_recover(true).await.unwrap();
+    let _other = Client::from_handle(handle(&site.store.for_other_client())).await.unwrap();
     site.store.panic_in(Call::Nodes);
     site.store.start_node();
     sleep(SETTLING_TIME).await;

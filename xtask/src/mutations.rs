@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 148] = [
+const MUTATIONS: [(&str, CaughtBy); 147] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -141,7 +141,6 @@ const MUTATIONS: [(&str, CaughtBy); 148] = [
     ("no-cross-check", CaughtBy::Simulation),
     ("node-change-accepted", CaughtBy::RuleTests),
     ("observe-keeps-buffer", CaughtBy::Simulation),
-    ("on-doubt-ignores-drop", CaughtBy::RuleTests),
     ("open-ignores-creation", CaughtBy::RuleTests),
     ("open-ignores-evidence", CaughtBy::RuleTests),
     ("open-ignores-lost-change", CaughtBy::RuleTests),
