@@ -47,8 +47,6 @@ pub struct ConnectionOptions {
     pub has_notices: bool,
     /// The probability that a request reaches the second copy of a split store, in thousandths.
     pub to_copy: u32,
-    /// Whether the store's declaration is hidden, so that the client behaves like release 0.1.4.
-    pub hides_declaration: bool,
     /// The nodes that the client can watch.
     pub cluster: Option<Arc<dyn NodeView>>,
 }
@@ -98,10 +96,6 @@ impl SimulatedConnection {
     /// Exposes the store's durable watermarks to handles that are created afterward.
     pub(super) fn enable_watermarks(&self, upkeep: Upkeep) {
         self.state().options.upkeep = Some(upkeep);
-    }
-
-    pub(super) fn hides(&self, scope: &str) -> bool {
-        self.state().options.hides_declaration && scope.starts_with("journal/protection")
     }
 
     /// Sends a request at most once and waits for the response.

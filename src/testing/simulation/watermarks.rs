@@ -64,9 +64,6 @@ impl WatermarkStore for SimulatedWatermarks {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        if self.connection.hides(scope) {
-            return Box::pin(async { Ok(Vec::new()) });
-        }
         let storage = self.storage.clone();
         let scope = scope.to_owned();
         let name = name.clone();

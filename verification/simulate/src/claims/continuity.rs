@@ -17,7 +17,7 @@ const OBSERVED_JUMP: i64 = 10_000;
 
 impl Scenario {
     pub(super) async fn check_continuity(&self) -> Result<(), Error> {
-        let client = seeded_client(&connect(self, Role::Server, None), &self.rng, false).await?;
+        let client = seeded_client(&connect(self, Role::Server, None), &self.rng).await?;
         let builder = client.sequence(BUFFERED.0).entropy(Arc::new(self.rng.clone()));
         let sequence = builder.block_sizes(BLOCK_SIZES).ahead(AHEAD).await?;
         self.drop_and_revive(&sequence).await?;

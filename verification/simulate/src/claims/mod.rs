@@ -3,8 +3,7 @@
 //! In each round, all clients call at once while a database loses data. A run checks that:
 //!
 //! - no ID is issued twice, or beyond the final value of a dropped sequence;
-//! - no sequence stops, and every client gets IDs after the faults, without reopening anything.
-//!   Only a server of release 0.1.4 may need a restart;
+//! - no sequence stops, and every client gets IDs after the faults, without reopening anything;
 //! - keys have no gaps, unless a fault overlaps a call;
 //! - a `Client` issues its reserve throughout an outage, and follows a drop and a revival;
 //! - a client that lacks the watermark store is refused;
@@ -28,8 +27,8 @@ use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::NodeStatus;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Chance;
-use lamport_seq::{Catalog, Definition, Error, SequenceName};
-use tokio::time::{Instant, sleep, timeout};
+use lamport_seq::{Catalog, Definition, Error};
+use tokio::time::{sleep, timeout};
 
 use self::database::Database;
 use self::monitor::Monitor;
@@ -58,7 +57,7 @@ enum Losses {
     Independent,
     /// Each in turn, with a reconciliation between.
     InTurn,
-    /// The store loses power, and one server runs release 0.1.4.
+    /// The store loses power.
     Crashes,
 }
 
@@ -123,14 +122,8 @@ impl Scenario {
     async fn simulate(&self) -> Result<(), Error> {
         self.set_up().await?;
 
-        let roles = match self.losses {
-            Losses::Crashes => [Role::Legacy, Role::Server, Role::Command],
-            _ => {
-                let choices =
-                    [Role::Server, Role::Library, Role::Library, Role::Command, Role::Command];
-                std::array::from_fn(|_| self.pick(&choices))
-            }
-        };
+        let choices = [Role::Server, Role::Library, Role::Library, Role::Command, Role::Command];
+        let roles: [_; 3] = std::array::from_fn(|_| self.pick(&choices));
         let mut clients = roles.map(|role| Process::start(self, role));
         for process in &mut clients {
             process.client().await?;
@@ -148,10 +141,8 @@ impl Scenario {
             self.disturb(round, has_server, work).await?;
         }
 
-        // This client has no evidence of its own. Without a follower, only a new process can
-        // continue after release 0.1.4 has stopped a sequence.
-        let role = if self.losses == Losses::Crashes { Role::Command } else { Role::Library };
-        Process::start_on(self, role, None).await_service(&COUNTERS).await;
+        // This client has no evidence of its own.
+        Process::start_on(self, Role::Library, None).await_service(&COUNTERS).await;
         for client in &mut clients {
             client.await_service(&used).await;
         }
@@ -166,7 +157,7 @@ impl Scenario {
             self.monitor.check_consecutive();
             drop(clients);
             self.lose_decisions().await?;
-            self.crash_during_claim().await;
+            self.lose_during_slow_claim().await?;
             self.lose_both().await?;
         } else if self.losses == Losses::InTurn && self.rng.happens(250) {
             drop(clients);
@@ -182,10 +173,16 @@ impl Scenario {
         Ok(())
     }
 
-    /// Creates the sequences, and declares the protection while a client without it is running.
+    /// Creates the sequences, and declares the watermark store while a client without it is
+    /// running.
     async fn set_up(&self) -> Result<(), Error> {
         let handle = process::connect(self, Role::Unconfigured, None);
         let catalog = Catalog::new(&handle).entropy(Arc::new(self.rng.clone()));
+        if self.cluster.is_some() {
+            // A cluster needs a protection from the start.
+            declare(&catalog, Declaration::Skip { allows_keys: true }).await?;
+        }
+
         for counter in [BUFFERED, STRICT, DROPPED] {
             let definition = Definition::builder().increment_by(self.pick(&[1, 1, 3, -1, -2]));
             let definition = definition.strict(counter == STRICT).build();
@@ -211,7 +208,7 @@ impl Scenario {
             self.monitor.report("a client without the watermark store was not refused".to_owned());
         }
 
-        // Release 0.1.4 needs the sequences to have reached the disks.
+        // A power loss must not undo the declaration.
         sleep(2 * NodeStatus::DEFAULT_SYNC_PERIOD).await;
         Ok(())
     }
@@ -227,29 +224,6 @@ impl Scenario {
         } else if self.losses == Losses::AtRest || self.rng.happens(100) {
             drop(admin::reconcile(&self.catalog(), &mut |_| ()).await);
         }
-    }
-
-    /// Loses a reservation whose claim is delayed by a restart, and lets release 0.1.4 issue its ID.
-    /// That client must read the watermark just before the claim, which rarely happens by chance.
-    async fn crash_during_claim(&self) {
-        let name = &SequenceName::new(STRICT.0).expect("the name is valid");
-        let value = || self.store.servers().current(name).map_or(0, |row| row.timestamp.value);
-        let before = value();
-        let backup = self.store.servers().backup();
-        let crash = async {
-            while value() == before {
-                sleep(Duration::from_millis(1)).await;
-            }
-            self.independent.network.go_away(Instant::now() + Duration::from_secs(4));
-            sleep(Duration::from_millis(100)).await;
-            // The claim may have been sent before the outage.
-            if !self.monitor.has_issued(STRICT, value()) {
-                self.monitor.issued(STRICT, value());
-            }
-            self.store.servers().restore(&backup);
-        };
-        let must_reserve = false;
-        drop(join(Process::start(self, Role::Library).call(STRICT, must_reserve), crash).await);
     }
 
     /// Replaces the store with empty tables, and later lets the watermark store lose a drop.

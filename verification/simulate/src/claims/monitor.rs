@@ -28,10 +28,6 @@ impl Monitor {
         }
     }
 
-    pub(super) fn has_issued(&self, counter: Counter, id: i64) -> bool {
-        lock(&self.0).issued.get(&counter).is_some_and(|ids| ids.contains(&id.unsigned_abs()))
-    }
-
     pub(super) fn dropped(&self, info: &SequenceInfo) {
         let last = match info.rollback {
             Some(StopCause::RolledBack { seen, .. }) => seen.value,

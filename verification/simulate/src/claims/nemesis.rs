@@ -20,6 +20,10 @@ use crate::rng::ChanceExt as _;
 pub(super) const SETTLING_TIME: Duration = Duration::from_secs(15);
 /// How long a crashed store is away.
 const RESTART_TIME: Duration = Duration::from_secs(4);
+/// A comparison starts this long after a loss, so that fast reservations have claimed their ranges.
+const COMPARISON_DELAY: Duration = Duration::from_secs(3);
+/// Longer than that delay and the comparison, but shorter than the timeout of a call.
+const SLOW_CLAIM: Duration = Duration::from_secs(7);
 
 impl Scenario {
     /// Runs `calls` while a database loses data, and then ends all faults.
@@ -128,6 +132,42 @@ impl Scenario {
         self.store.servers().restore(&store);
         self.count("loss during a restart");
         call().await
+    }
+
+    /// Lets the store lose a reservation whose claim arrives only after the comparison, and later
+    /// lets the watermark store lose that claim. The comparison cannot find the range, so only the
+    /// client's second read of the row prevents a duplicate (S31).
+    pub(super) async fn lose_during_slow_claim(&self) -> Result<(), Error> {
+        let mut slow = Process::start_on(self, Role::Library, None);
+        let mut other = Process::start_on(self, Role::Library, None);
+        other.reserve(STRICT).await?;
+        slow.reserve(STRICT).await?;
+        sleep(SETTLING_TIME).await;
+
+        let store = self.store.servers().backup();
+        let independent = self.independent.servers().backup();
+        let name = SequenceName::new(STRICT.0).expect("the name is valid");
+        let value = || self.store.servers().current(&name).map(|row| row.timestamp.value);
+        let before = value();
+        let connection = slow.independent.clone();
+        let lose = async {
+            while value() == before {
+                sleep(Duration::from_millis(1)).await;
+            }
+            connection.cut_off(Instant::now() + SLOW_CLAIM);
+            // The client confirms its write first.
+            sleep(Duration::from_millis(100)).await;
+            self.store.servers().restore(&store);
+            sleep(COMPARISON_DELAY).await;
+            admin::reconcile(&self.catalog(), &mut |_| ()).await
+        };
+        // The call may fail, because its range may be burned.
+        join(slow.reserve(STRICT), lose).await.1?;
+        drop(slow);
+
+        self.independent.servers().restore(&independent);
+        self.count("loss during a slow claim");
+        other.reserve(STRICT).await
     }
 
     pub(super) fn degrade_networks(&self) {

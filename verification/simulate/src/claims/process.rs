@@ -1,7 +1,6 @@
 //! The kinds of process that issue IDs.
 
 use std::collections::BTreeMap;
-use std::mem::take;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +10,12 @@ use lamport_seq::__private::simulation::{
 };
 use lamport_seq::__private::without_background_work;
 use lamport_seq::store::{Upkeep, WatermarkOptions};
-use lamport_seq::testing::simulation::SimulatedStore;
+use lamport_seq::testing::simulation::{SimulatedConnection, SimulatedStore};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{Client, Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::time::{Instant, sleep};
 
-use super::{Counter, DROPPED, Losses, STRICT, Scenario};
+use super::{Counter, DROPPED, STRICT, Scenario};
 use crate::rng::ChanceExt as _;
 
 /// How long a client may go without an ID once the faults have ended.
@@ -35,8 +34,6 @@ pub(super) enum Role {
     Library,
     /// Starts a new process for every call.
     Command,
-    /// A server that cannot see the declaration, so it follows the rules of release 0.1.4.
-    Legacy,
     /// Lacks the watermark store.
     Unconfigured,
 }
@@ -47,35 +44,50 @@ pub(super) struct Process<'a> {
     /// Without a directory, every process is on a fresh host.
     host: Option<MemoryStore>,
     handle: StoreHandle,
+    /// The connection to the watermark store, which an unconfigured process never uses.
+    pub(super) independent: SimulatedConnection,
     client: Option<Client>,
     sequences: BTreeMap<&'static str, Sequence>,
     keys: Option<PerKeySequence>,
 }
 
 pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore>) -> StoreHandle {
-    let random_route = || ConnectionOptions {
-        to_copy: scenario.pick(&[0, 0, 500, 1000, 1000]),
-        hides_declaration: role == Role::Legacy,
-        ..ConnectionOptions::default()
-    };
-    let location = |network: &SimulatedStore, storage| {
-        watermark_location(random_route().connect(network), storage)
-    };
+    connect_through(
+        random_route(scenario).connect(&scenario.independent.network),
+        scenario,
+        role,
+        host,
+    )
+}
 
+fn random_route(scenario: &Scenario) -> ConnectionOptions {
+    ConnectionOptions {
+        to_copy: scenario.pick(&[0, 0, 500, 1000, 1000]),
+        ..ConnectionOptions::default()
+    }
+}
+
+fn connect_through(
+    independent: SimulatedConnection,
+    scenario: &Scenario,
+    role: Role,
+    host: Option<&MemoryStore>,
+) -> StoreHandle {
     let mut options = WatermarkOptions::default();
     if let Some(host) = host {
-        options = options.host(location(&SimulatedStore::new(scenario.rng.clone()), host));
+        let connection = SimulatedStore::new(scenario.rng.clone()).connect();
+        options = options.host(watermark_location(connection, host));
     }
     if role != Role::Unconfigured {
-        let database = &scenario.independent;
-        options = options.independent(location(&database.network, &database.servers().memory));
+        let storage = &scenario.independent.servers().memory;
+        options = options.independent(watermark_location(independent, storage));
     }
 
     let store = ConnectionOptions {
         upkeep: Some(Upkeep::Coalesced),
         has_notices: true,
         cluster: scenario.cluster.clone().map(|cluster| cluster as Arc<dyn NodeView>),
-        ..random_route()
+        ..random_route(scenario)
     }
     .connect(&scenario.store.network);
     StoreHandle::with_clock(store, Arc::new(SimulatedClock::new())).with_watermarks(options)
@@ -87,17 +99,25 @@ impl<'a> Process<'a> {
     }
 
     pub(super) fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
-        let handle = connect(scenario, role, host.as_ref());
-        Self { scenario, role, host, handle, client: None, sequences: BTreeMap::new(), keys: None }
+        let independent = random_route(scenario).connect(&scenario.independent.network);
+        let handle = connect_through(independent.clone(), scenario, role, host.as_ref());
+        Self {
+            scenario,
+            role,
+            host,
+            handle,
+            independent,
+            client: None,
+            sequences: BTreeMap::new(),
+            keys: None,
+        }
     }
 
     /// Returns the process's client. The first call starts the background work of a server.
     pub(super) async fn client(&mut self) -> Result<&Client, Error> {
         let client = match (self.client.take(), self.role) {
             (Some(client), _) => client,
-            (None, Role::Server | Role::Legacy) => {
-                seeded_client(&self.handle, &self.scenario.rng, self.role == Role::Legacy).await?
-            }
+            (None, Role::Server) => seeded_client(&self.handle, &self.scenario.rng).await?,
             (None, _) => without_background_work(self.handle.clone(), TIMEOUT),
         };
         Ok(self.client.insert(client))
@@ -105,9 +125,8 @@ impl<'a> Process<'a> {
 
     /// Makes the calls of one round.
     pub(super) async fn work(&mut self, counter: Counter) {
-        let Scenario { rng, monitor, losses, .. } = self.scenario;
-        // Release 0.1.4 stops a sequence for all clients until it has recovered it.
-        let may_stop = counter == DROPPED || *losses == Losses::Crashes;
+        let Scenario { rng, monitor, .. } = self.scenario;
+        let may_stop = counter == DROPPED;
         for _ in 0..rng.number(2..=4) {
             sleep(rng.millis(0..=40)).await;
             match self.call(counter, rng.happens(500)).await {
@@ -121,20 +140,12 @@ impl<'a> Process<'a> {
 
     /// Reserves from each of `counters` that is in service.
     pub(super) async fn await_service(&mut self, counters: &[Counter]) {
-        let mut end = Instant::now() + RECOVERY_TIME;
-        let mut may_restart = self.role == Role::Legacy;
+        let end = Instant::now() + RECOVERY_TIME;
         for counter in counters.iter().copied() {
             while let Err(error) = self.reserve(counter).await
                 && counter != DROPPED
             {
-                // Release 0.1.4 leaves a sequence stopped if the watermark store lacks a burned
-                // range of it (S26), even after a newer client has repaired the row. Released
-                // code cannot be fixed, so `docs/guides/upgrading.md` tells operators to restart it.
-                if Instant::now() > end && error.stop().is_some() && take(&mut may_restart) {
-                    self.scenario.count("release 0.1.4 restarted");
-                    *self = Self::start_on(self.scenario, self.role, self.host.clone());
-                    end = Instant::now() + RECOVERY_TIME;
-                } else if Instant::now() > end {
+                if Instant::now() > end {
                     return self
                         .scenario
                         .monitor
@@ -168,7 +179,7 @@ impl<'a> Process<'a> {
             (name, None) => vec![self.open(name).await?.next_id().await?],
         };
         for id in ids {
-            scenario.count(if self.role == Role::Legacy { "ID from release 0.1.4" } else { "ID" });
+            scenario.count("ID");
             scenario.monitor.issued(counter, id);
         }
         Ok(())

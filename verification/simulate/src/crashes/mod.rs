@@ -1,7 +1,7 @@
 //! Deterministic simulation of automatic recovery on a cluster of three nodes.
 //!
-//! Two or three servers issue IDs while nodes restart or lose power. No operator helps them. A run
-//! checks that:
+//! The store declares a protection. Two or three servers issue IDs while nodes restart or lose
+//! power, and no operator helps them. A run checks that:
 //!
 //! - no ID is issued twice;
 //! - every server can reserve from every sequence after the faults end, unless it cannot skip or
@@ -42,17 +42,18 @@ const PER_KEY: &str = "tickets";
 const BOUNDED: &str = "seats";
 /// Is dropped just before the first power loss, if there is a watermark store.
 const DROPPED: &str = "retired";
-/// Issues large ranges to commands, if the store declares skipping.
+/// Issues large ranges to commands, if the deployment has commands.
 const BULK: &str = "imports";
-/// Is shared by a busy client and small commands, if the store declares skipping.
+/// Is shared by a busy client and small commands, if the deployment has commands.
 const STEADY: &str = "events";
-/// Is created, dropped and revived during the faults, if the store declares skipping.
+/// Is created, dropped and revived during the faults, if the deployment has commands.
 const REVIVED: &str = "drafts";
 
 /// The number of IDs that a skip leaves out.
 const MARGIN: u64 = 1_000_000;
 
-/// The cluster's settings and the faults that it suffers.
+/// The cluster's settings and the faults that it suffers. The protection is `skip-ahead`, unless
+/// there is a watermark store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deployment {
     /// Default settings, and only faults that cannot lose a write.
@@ -61,8 +62,8 @@ pub enum Deployment {
     Synced,
     /// Default settings and power losses.
     Unsynced,
-    /// Likewise, but the store declares skipping. No client opts in, and some are commands.
-    Declared,
+    /// Default settings and power losses, with commands and large ranges beside the servers.
+    Commands,
     /// Default settings and power losses, with a watermark store.
     Independent,
     /// Default settings, and power losses of nodes that the servers cannot reach.
@@ -91,7 +92,7 @@ pub fn run(seed: u64) -> Run {
         0 => Deployment::Undamaged,
         1 => Deployment::Synced,
         2 | 3 => Deployment::Independent,
-        4 | 5 => Deployment::Declared,
+        4 | 5 => Deployment::Commands,
         6 if seed % 16 == 6 => Deployment::PartlyReachable,
         _ => Deployment::Unsynced,
     };
@@ -110,19 +111,13 @@ pub fn run_on(deployment: Deployment, seed: u64) -> Run {
 async fn simulate(deployment: Deployment, seed: u64) -> Run {
     let scenario = Arc::new(Scenario::new(deployment, Chance::new(seed)));
     let monitor = &scenario.monitor;
-    if let Err(error) = scenario.create().await {
-        monitor.report(format!("cannot create the sequences: {error}"));
+    if let Err(error) = scenario.set_up().await {
+        monitor.report(format!("cannot set up the store: {error}"));
     }
 
     let mut nemesis = Nemesis::new(&scenario);
     let mut jobs = JoinSet::new();
-    if deployment == Deployment::Declared {
-        sleep(scenario.rng.millis(0..=2_000)).await;
-        let declaration = Declaration::Skip { allows_keys: false };
-        if let Err(error) = declare(&scenario.catalog(), declaration).await {
-            monitor.report(format!("cannot declare the protection: {error}"));
-        }
-
+    if deployment == Deployment::Commands {
         for name in [BUFFERED, BULK, BULK, STEADY] {
             jobs.spawn(commands::repeat(scenario.clone(), name));
         }
@@ -130,7 +125,7 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
         jobs.spawn(commands::drop_and_revive(scenario.clone()));
         sleep(scenario.rng.millis(0..=20_000)).await;
     } else {
-        // The sequences and the first record of the start times must reach the disks.
+        // The servers issue IDs for long enough that a crash can lose a whole sync period.
         sleep(NodeStatus::DEFAULT_SYNC_PERIOD + Duration::from_secs(2)).await;
     }
 
@@ -178,8 +173,15 @@ impl Scenario {
         Catalog::new(&server::connect(self, None).0).entropy(Arc::new(self.rng.clone()))
     }
 
-    async fn create(&self) -> Result<(), Error> {
-        let bulk = (self.deployment == Deployment::Declared).then_some([BULK, STEADY]);
+    /// Declares the protection, and creates the sequences.
+    async fn set_up(&self) -> Result<(), Error> {
+        let declaration = match self.deployment {
+            Deployment::Independent => Declaration::Independent,
+            _ => Declaration::Skip { allows_keys: false },
+        };
+        declare(&self.catalog(), declaration).await?;
+
+        let bulk = (self.deployment == Deployment::Commands).then_some([BULK, STEADY]);
         for name in self.sequences().iter().copied().chain(bulk.into_iter().flatten()) {
             let increment = self.rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
             let definition = Definition::builder().increment_by(increment).strict(name == STRICT);
@@ -217,10 +219,13 @@ impl Scenario {
         power_losses >= 3 && self.sequences().iter().any(is_margin_behind)
     }
 
-    /// Looks for the writes of automatic recoveries in the history of each row.
+    /// Looks for lost writes and automatic recoveries in the history of each row.
     fn check_rows(&self) {
         for name in self.sequences().iter().copied() {
             let past = self.store.past(&SequenceName::new(name).expect("the name is valid"));
+            if !past.is_sorted_by_key(|row| row.timestamp.value.unsigned_abs()) {
+                self.count("row went back");
+            }
             if !past.iter().any(is_from_recovery) {
                 continue;
             }

@@ -46,10 +46,6 @@ impl Monitor {
         }
     }
 
-    pub(super) fn has_issued(&self, name: &'static str, key: u64) -> bool {
-        lock(&self.0).issued.range((name, key, i64::MIN)..=(name, key, i64::MAX)).next().is_some()
-    }
-
     pub(super) fn dropped(&self, name: &'static str, value: i64) {
         lock(&self.0).dropped = Some((name, value.unsigned_abs()));
     }

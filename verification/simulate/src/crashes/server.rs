@@ -11,7 +11,7 @@ use lamport_seq::__private::simulation::{
 use lamport_seq::store::{Upkeep, WatermarkOptions};
 use lamport_seq::testing::simulation::SimulatedConnection;
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Error, PerKeySequence, Sequence, SequenceName, StoreHandle};
+use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -101,9 +101,9 @@ async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
     let rng = &scenario.rng;
     let follower = seeded_follower(&handle, rng).await;
     let follower = match scenario.deployment {
-        Deployment::Declared if rng.happens(500) => follower,
-        Deployment::Declared => admin::recover_if_declared(follower),
-        _ => follower.auto_recover(),
+        // A store that skips ahead recovers even if no follower asks for that.
+        Deployment::Commands if rng.happens(500) => follower,
+        _ => admin::recover_if_declared(follower),
     };
     // The servers have very different loads. The slowest are idle between two calls.
     let longest_pause = rng.choose(&[500, 2_000, 8_000, 40_000]).copied().unwrap_or_default();
@@ -141,11 +141,6 @@ impl Caller<'_> {
                     return self.scenario.count("skip refused");
                 }
                 Err(Error::Stopped(_))
-                    if healed.elapsed() > RECOVERY_TIME && self.has_unused_key() =>
-                {
-                    return self.scenario.count("key without a watermark");
-                }
-                Err(Error::Stopped(_))
                     if healed.elapsed() > RECOVERY_TIME && self.scenario.has_lost_two_skips() =>
                 {
                     return self.scenario.count("two skips lost");
@@ -156,17 +151,6 @@ impl Caller<'_> {
                 _ => sleep(rng.millis(500..=1_500)).await,
             }
         }
-    }
-
-    /// Returns whether a key has a row, although none of its reservations has completed. The
-    /// watermark store can then lack the key, and a recovery needs an operator, because it cannot
-    /// rule out a client that does not use that store.
-    fn has_unused_key(&self) -> bool {
-        let Scenario { store, monitor, .. } = self.scenario;
-        (1..=KEYS).any(|key| {
-            let row = SequenceName::new(format!("{}:{key}", self.name)).expect("the name is valid");
-            store.servers().current(&row).is_some() && !monitor.has_issued(self.name, key)
-        })
     }
 
     /// Obtains one ID. Like `lseq serve`, reopens a stopped sequence as soon as that is allowed.

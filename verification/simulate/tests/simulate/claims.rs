@@ -29,7 +29,7 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "drop",
         "revival",
         "widening",
-        "ID from release 0.1.4",
+        "loss during a slow claim",
         "keys checked for gaps",
         "double loss",
         "short loss",

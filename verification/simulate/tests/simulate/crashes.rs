@@ -25,9 +25,9 @@ fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
 /// Runs each deployment with debug assertions, which the optimized tests lack.
 #[test]
 fn the_first_seed_finds_no_violations() {
-    use Deployment::{Declared, Independent, PartlyReachable, Synced, Undamaged, Unsynced};
+    use Deployment::{Commands, Independent, PartlyReachable, Synced, Undamaged, Unsynced};
 
-    for deployment in [Undamaged, Synced, Unsynced, Declared, Independent, PartlyReachable] {
+    for deployment in [Undamaged, Synced, Unsynced, Commands, Independent, PartlyReachable] {
         let run = run_on(deployment, 0);
         assert!(run.is_clean(), "{run}");
     }
@@ -77,7 +77,7 @@ fn s25_power_losses_cause_no_duplicate_and_no_lasting_stop() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
-fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
+fn s33_commands_and_large_ranges_survive_power_losses() {
     let events = [
         "power loss",
         "command",
@@ -86,13 +86,13 @@ fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
         "revived sequence used",
         "recovered automatically",
     ];
-    assert_clean(Deployment::Declared, 6, &events);
+    assert_clean(Deployment::Commands, 6, &events);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
-fn s26_sequences_and_keys_continue_from_an_independent_store() {
-    let events = ["power loss", "drop", "recovered automatically", "resumed after a stop"];
+fn s30_sequences_and_keys_continue_from_a_watermark_store() {
+    let events = ["power loss", "drop", "row went back", "key inserted"];
     assert_clean(Deployment::Independent, 10, &events);
 }
 
