@@ -3,7 +3,7 @@
 use super::model::RingModel;
 use super::nodes::Nodes;
 use super::setup::Flaw;
-use super::state::{Client, Release, State, Step, View};
+use super::state::{Client, State, Step, View};
 
 /// Returns how many of these `replicas` must be down together for a possible loss.
 pub(super) fn limit(replicas: Nodes) -> u32 {
@@ -54,8 +54,8 @@ impl RingModel {
                 state.journal.starts.merge(&client.starts);
             }
             Step::RecordRing => record_ring(state, &mut client)?,
-            Step::Replace(release) => {
-                client = Client { release, starts: state.journal.starts, ..Client::default() };
+            Step::Replace => {
+                client = Client { starts: state.journal.starts, ..Client::default() };
             }
         }
         state.clients[index] = client;
@@ -82,9 +82,6 @@ impl RingModel {
 
     /// Returns whether the client reads the ring and its record after a poll.
     fn reads_ring(&self, client: &Client, silent: Nodes) -> bool {
-        if client.release == Release::Legacy {
-            return false;
-        }
         let has_restart = !client.starts.unknown.is_subset(silent);
         let has_changed = has_restart || silent != client.silent;
         // A ring change can make silent nodes replicas of one row, and no poll would differ.

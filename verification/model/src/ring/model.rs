@@ -5,7 +5,7 @@ use stateright::{Model, Property};
 use super::nodes::Nodes;
 use super::property;
 use super::setup::{Flaw, Setup};
-use super::state::{Action, Release, State, Step, Undone};
+use super::state::{Action, State, Step, Undone};
 
 #[derive(Clone, Debug)]
 pub(super) struct RingModel {
@@ -118,11 +118,7 @@ impl RingModel {
             add(Step::RecordRing);
         }
 
-        // Of two clients, the first always follows S42.
-        add(Step::Replace(Release::Current));
-        if index + 1 == usize::from(self.setup.clients) {
-            add(Step::Replace(Release::Legacy));
-        }
+        add(Step::Replace);
     }
 }
 

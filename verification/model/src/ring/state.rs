@@ -3,16 +3,6 @@
 use super::nodes::Nodes;
 use super::starts::Starts;
 
-/// The rule that a client follows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) enum Release {
-    /// S42.
-    #[default]
-    Current,
-    /// Release 0.1.8, which always applies the store-wide rule of S24.
-    Legacy,
-}
-
 /// A poll that lets the row continue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct View {
@@ -22,7 +12,6 @@ pub(super) struct View {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Client {
-    pub(super) release: Release,
     pub(super) starts: Starts,
     /// The row's replicas in the ring that the client last read.
     pub(super) ring: Option<Nodes>,
@@ -115,5 +104,5 @@ pub(super) enum Step {
     RecordStartTimes,
     RecordRing,
     /// Exits, and a new process takes over.
-    Replace(Release),
+    Replace,
 }

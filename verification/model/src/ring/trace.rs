@@ -1,7 +1,7 @@
 //! The text of the counterexamples of the ring model.
 
 use super::model::RingModel;
-use super::state::{Action, Client, Release, State, Step, Undone};
+use super::state::{Action, Client, State, Step, Undone};
 use crate::checker::trace::{Trace, client_name};
 
 impl Trace for RingModel {
@@ -48,8 +48,7 @@ fn client_step(before: &State, after: &State, index: usize, step: Step) -> Strin
         }
         Step::RecordStartTimes => "records the start times".to_owned(),
         Step::RecordRing => "records the ring".to_owned(),
-        Step::Replace(Release::Current) => "is replaced by a new process".to_owned(),
-        Step::Replace(Release::Legacy) => "is replaced by a process of release 0.1.8".to_owned(),
+        Step::Replace => "is replaced by a new process".to_owned(),
     }
 }
 
