@@ -2,8 +2,8 @@
 
 use super::property::{FENCED, FREE, NO_SELF_FENCING, ONE_HOLDER};
 use super::rules::{
-    Fencing, Lost, Proof, Release, Renewal, RenewalTimeout, Renews, Rules, Since, Takeover, Token,
-    UuidPer, Verify,
+    Fencing, Lost, Proof, ReadAfter, Release, Renewal, RenewalTimeout, Renews, Rules, Since,
+    Takeover, Token, UuidPer,
 };
 use super::setup::{Drift, Setup};
 use crate::checker::fault_kind::{Kind, Kinds};
@@ -159,7 +159,7 @@ const REQUIRED: [Case<Setup>; 19] = [
         name: "grant-unconfirmed",
         rule: "S7",
         description: "`applied` is trusted without a read, and a plain write shadows the row",
-        rules: Rules { verify: Verify::OnDoubt, ..RULES },
+        rules: Rules { read_after: ReadAfter::UnknownOutcome, ..RULES },
         setup: Setup::new(3, 0, 0).disasters(1, Kinds::of(&[Kind::Shadow])),
         outcome: Outcome::Violates(ONE_HOLDER),
     },

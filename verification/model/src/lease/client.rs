@@ -3,7 +3,8 @@
 use super::event::Event;
 use super::model::{LeaseModel, TTL};
 use super::rules::{
-    Lost, Proof, Release, Renewal, RenewalTimeout, Renews, Since, Takeover, Token, UuidPer, Verify,
+    Lost, Proof, ReadAfter, Release, Renewal, RenewalTimeout, Renews, Since, Takeover, Token,
+    UuidPer,
 };
 use super::state::{Client, Condition, Lease, Phase, Renewing, Row, Sets, State, Uuid, Write};
 
@@ -81,7 +82,7 @@ impl LeaseModel {
                 if !applied {
                     // S1: a definite conflict is never claimed.
                     state.clients[client].phase = Phase::Idle;
-                } else if self.rules.verify == Verify::OnDoubt {
+                } else if self.rules.read_after == ReadAfter::UnknownOutcome {
                     self.claim(state, client, grant, waited);
                 }
             }

@@ -1,6 +1,6 @@
 //! The lease rules of `docs/design.md` as switches, so that each can be broken separately.
 
-pub use crate::sequence::rules::{Proof, UuidPer, Verify};
+pub use crate::sequence::rules::{Proof, ReadAfter, UuidPer};
 
 /// The behavior of clients and the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct Rules {
     /// S2: the scope that shares a UUID.
     pub uuid: UuidPer,
     /// S7: when a grant is confirmed by a read.
-    pub verify: Verify,
+    pub read_after: ReadAfter,
     /// The effect of a renewal that is confirmed after the deadline.
     pub lost: Lost,
 }
@@ -50,7 +50,7 @@ impl Rules {
         allowance: true,
         proof: Proof::NodeAndValue,
         uuid: UuidPer::Attempt,
-        verify: Verify::Always,
+        read_after: ReadAfter::EveryWrite,
         lost: Lost::Permanently,
     };
 }

@@ -2,7 +2,7 @@
 
 use super::event::Event;
 use super::model::SequenceModel;
-use super::rules::{ConfirmedBy, Hint, Missing, OnConflict, Retry, Verdict, Verify};
+use super::rules::{ConfirmedBy, Hint, Missing, OnConflict, ReadAfter, Retry, Verdict};
 use super::state::{
     Attempt, Cause, FIRST_IDENTITY, Node, Phase, ReadPurpose, ReadResult, Response, Row, State,
     Violation, Watermark,
@@ -78,7 +78,7 @@ impl SequenceModel {
                 state.handles[self.handle(client)].contradicted |= node_differed;
                 // S4: an applied write raises the watermark.
                 self.raise(state, client, attempt.after());
-                if self.rules.verify == Verify::Always {
+                if self.rules.read_after == ReadAfter::EveryWrite {
                     self.read(state, client, ReadPurpose::Confirm(attempt, epoch));
                 } else {
                     self.coverage.record(Event::ClaimedByResponse);

@@ -34,7 +34,7 @@ pub struct Rules {
     /// S6: which competing row an operator adopts when recreating a sequence.
     pub adopts: Adopts,
     /// S7: when a write is confirmed by a read.
-    pub verify: Verify,
+    pub read_after: ReadAfter,
     /// S7: the rows that confirm an applied write.
     pub confirmed_by: ConfirmedBy,
     /// S7: reaction to different write times for `value` and `node`.
@@ -69,7 +69,7 @@ impl Rules {
         drop: Drop::Retires,
         above: Above::Reserved,
         adopts: Adopts::FarEnough,
-        verify: Verify::Always,
+        read_after: ReadAfter::EveryWrite,
         confirmed_by: ConfirmedBy::OwnOrLater,
         torn: Verdict::Stop,
         ahead: Verdict::Accept,
@@ -216,11 +216,11 @@ pub enum Adopts {
 
 /// S7: when a write is confirmed by a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verify {
+pub enum ReadAfter {
     /// After every applied or unknown write.
-    Always,
+    EveryWrite,
     /// Only after an unknown outcome.
-    OnDoubt,
+    UnknownOutcome,
 }
 
 /// S7: the rows that confirm an applied write.

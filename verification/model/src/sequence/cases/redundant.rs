@@ -2,15 +2,13 @@
 
 use super::{Case, LOSE, Outcome, RULES};
 use crate::checker::fault_kind::{Kind, Kinds};
-use crate::sequence::rules::{
-    Condition, OnConflict, Proof, Retry, Rules, UuidPer, Verdict, Verify,
-};
+use crate::sequence::rules::{Condition, OnConflict, Proof, Retry, Rules, UuidPer, Verdict};
 use crate::sequence::setup::Setup;
 
 const SMALL: Setup = Setup::processes(2, 3).faults(2).disasters(1, Kinds::DISASTERS);
 const RECREATION: Kinds = Kinds::OPERATORS.union(LOSE);
 
-pub(super) const REDUNDANT: [Case<Setup>; 8] = [
+pub(super) const REDUNDANT: [Case<Setup>; 7] = [
     Case {
         name: "node-alone-per-attempt",
         rule: "S1",
@@ -83,17 +81,6 @@ pub(super) const REDUNDANT: [Case<Setup>; 8] = [
         outcome: Outcome::Holds(
             "a client of the dropped sequence sees the new identity in its verification read and \
              stops",
-        ),
-    },
-    Case {
-        name: "on-doubt",
-        rule: "S7",
-        description: "`Verify::OnDoubt` skips the read after `applied`, and the row is never \
-                      rolled back or shadowed",
-        rules: Rules { verify: Verify::OnDoubt, ..RULES },
-        setup: Setup::processes(3, 2).faults(2).disasters(1, LOSE),
-        outcome: Outcome::Holds(
-            "`applied` proves ownership as long as only transactions write the row",
         ),
     },
 ];

@@ -5,8 +5,8 @@ use crate::checker::fault_kind::{Kind, Kinds};
 use crate::sequence::property::{HEALTHY, RESPECTS_WATERMARK, UNIQUE};
 use crate::sequence::rules::{
     Above, Adopts, Compared, Condition, CreationRace, Drop, Hint, Missing, OnConflict, OpensWith,
-    Proof, RecordCheck, Retry, Rules, SerialConsistency, StopScope, UuidPer, Verdict,
-    VerificationRead, Verify,
+    Proof, ReadAfter, RecordCheck, Retry, Rules, SerialConsistency, StopScope, UuidPer, Verdict,
+    VerificationRead,
 };
 use crate::sequence::setup::Setup;
 
@@ -167,7 +167,7 @@ pub(super) const REQUIRED: [Case<Setup>; 22] = [
         name: "no-cross-check",
         rule: "S7",
         description: "`applied` is trusted without a read, and a plain write shadows the row",
-        rules: Rules { verify: Verify::OnDoubt, ..RULES },
+        rules: Rules { read_after: ReadAfter::UnknownOutcome, ..RULES },
         setup: Setup::processes(2, 2).disasters(1, Kinds::of(&[Kind::Shadow])),
         outcome: Outcome::Violates(UNIQUE),
     },
