@@ -1,40 +1,24 @@
-//! Counterexamples for S24 to S26, S32 and S33, and the windows that those rules leave open.
+//! Counterexamples for S24, S25, S32, S33 and S36.
 
 use super::property::{NO_LASTING_STOP, NO_NEEDLESS_SKIP, NO_REVIVAL, UNIQUE};
-use super::setup::{Flaw, MARGIN, Setup};
+use super::setup::{Flaw, Setup};
 use crate::checker::suite::{Case, Outcome, Section};
 
 pub(super) const SECTIONS: [Section<Setup>; 2] = [
     ("Automatic recovery: required rules", &REQUIRED),
-    ("Automatic recovery: known limitations", &LIMITATIONS),
+    ("Automatic recovery: redundant rules", &REDUNDANT),
 ];
 
 const TWO_CRASHES: Setup = Setup { crashes: 2, ..Setup::BASE };
-const INDEPENDENT: Setup = Setup { independent: true, ..Setup::BASE };
+const TRUNCATED: Setup = Setup { crashes: 0, truncate: true, ..Setup::BASE };
 
-const REQUIRED: [Case<Setup>; 19] = [
+const REQUIRED: [Case<Setup>; 20] = [
     Case {
         name: "unchecked-after-write",
         rule: "S24",
         description: "a server does not check the nodes after its write",
         rules: Some(Flaw::UncheckedAfterWrite),
         setup: Setup::BASE,
-        outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
-        name: "unchecked-after-write-independent",
-        rule: "S24, S26",
-        description: "a server with a watermark store does not check the nodes after its write",
-        rules: Some(Flaw::UncheckedAfterWrite),
-        setup: INDEPENDENT,
-        outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
-        name: "checked-before-raising",
-        rule: "S24, S26",
-        description: "a server checks the nodes before it raises the watermarks",
-        rules: Some(Flaw::CheckedBeforeRaising),
-        setup: INDEPENDENT,
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -75,7 +59,7 @@ const REQUIRED: [Case<Setup>; 19] = [
         description: "a server resumes before the skip is on disk",
         rules: Some(Flaw::SkipUnsynced),
         setup: TWO_CRASHES,
-        outcome: Outcome::Violates(UNIQUE),
+        outcome: Outcome::Violates(NO_LASTING_STOP),
     },
     Case {
         name: "recorded-before-skip",
@@ -126,27 +110,43 @@ const REQUIRED: [Case<Setup>; 19] = [
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
-        name: "drop-record-ignored",
-        rule: "S26",
-        description: "automatic recovery ignores the record of a drop",
-        rules: Some(Flaw::DropRecordIgnored),
-        setup: Setup { drop: true, ..INDEPENDENT },
-        outcome: Outcome::Violates(NO_REVIVAL),
-    },
-    Case {
         name: "declaration-unsynced",
         rule: "S24, S32",
         description: "a store is used before the first record of the start times is on disk",
         rules: Some(Flaw::DeclarationUnsynced),
-        setup: Setup::DECLARED,
+        setup: Setup::LARGE_LOSS,
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
         name: "command-without-skip",
         rule: "S25, S32",
-        description: "one client of a declared store does not wait for the skip",
+        description: "one client does not wait for the skip",
         rules: Some(Flaw::DeclarationIgnored),
-        setup: Setup::DECLARED,
+        setup: Setup::LARGE_LOSS,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "declaration-copied-back",
+        rule: "S32",
+        description: "a server copies the declaration back after a `TRUNCATE`",
+        rules: Some(Flaw::DeclarationCopiedBack),
+        setup: TRUNCATED,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "declared-before-rows",
+        rule: "S32",
+        description: "the recovery from a `TRUNCATE` restores the declaration before the rows",
+        rules: Some(Flaw::DeclaredBeforeRows),
+        setup: TRUNCATED,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "loss-exceeds-margin",
+        rule: "S33",
+        description: "no client waits for the disk, and a crash loses more IDs than the margin",
+        rules: Some(Flaw::RangeUnsynced),
+        setup: Setup::LARGE_LOSS,
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -154,7 +154,7 @@ const REQUIRED: [Case<Setup>; 19] = [
         rule: "S33",
         description: "a client compares only its own range with the margin",
         rules: Some(Flaw::BurstUncounted),
-        setup: Setup::DECLARED,
+        setup: Setup::LARGE_LOSS,
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -162,34 +162,27 @@ const REQUIRED: [Case<Setup>; 19] = [
         rule: "S33",
         description: "a value counts as on disk as soon as it is confirmed",
         rules: Some(Flaw::CheckpointUnsynced),
-        setup: Setup::DECLARED,
-        outcome: Outcome::Violates(UNIQUE),
-    },
-];
-
-const LIMITATIONS: [Case<Setup>; 3] = [
-    Case {
-        name: "loss-exceeds-margin",
-        rule: "S25",
-        description: "a crash loses more IDs than the margin",
-        rules: None,
-        setup: Setup { reservations: MARGIN + 2, lost_ids: MARGIN + 1, ..Setup::BASE },
-        outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
-        name: "first-record-lost",
-        rule: "S24",
-        description: "a crash loses the first record of the start times, and a server has none of its own",
-        rules: None,
-        setup: Setup { first_use: true, ..Setup::BASE },
+        setup: Setup::LARGE_LOSS,
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
         name: "drop-lost",
-        rule: "S25",
-        description: "a crash loses a drop, and there is no watermark store to record it",
-        rules: None,
+        rule: "S36",
+        description: "a drop succeeds before it is on disk",
+        rules: Some(Flaw::DropUnsynced),
         setup: Setup { drop: true, ..Setup::BASE },
         outcome: Outcome::Violates(NO_REVIVAL),
     },
 ];
+
+const REDUNDANT: [Case<Setup>; 1] = [Case {
+    name: "checked-before-raising",
+    rule: "S24",
+    description: "a server checks the nodes before it raises the watermarks",
+    rules: Some(Flaw::CheckedBeforeRaising),
+    setup: Setup { crashes: 2, ..Setup::LARGE_LOSS },
+    outcome: Outcome::Holds(
+        "a skip passes every range that was confirmed before the crash, whether or not a watermark \
+         shows it",
+    ),
+}];

@@ -1,4 +1,4 @@
-//! The crash model: automatic recovery after the store loses its latest writes (S24 to S26, S33).
+//! The crash model: skipping ahead after the store loses its latest writes (S24, S25, S32, S33).
 
 mod cases;
 mod model;
@@ -8,6 +8,7 @@ mod server;
 pub mod setup;
 mod state;
 mod trace;
+mod truncation;
 
 use self::model::CrashModel;
 use self::setup::{Flaw, Setup};
@@ -21,16 +22,13 @@ pub const SUITE: Suite<Setup> =
 const fn setups(reservations: u8, restarts: u8) -> [Setup; 6] {
     let base = Setup { reservations, restarts, ..Setup::BASE };
     let twice = Setup { crashes: 2, restarts: restarts - 1, ..base };
-    let independent = Setup { independent: true, lost_ids: reservations, ..base };
-    let bounded = Setup { bounded: true, ..twice };
-    let declared = Setup { crashes: reservations - 1, ..Setup::DECLARED };
     [
         base,
         twice,
-        bounded,
-        Setup { crashes: 2, ..independent },
-        Setup { drop: true, ..independent },
-        declared,
+        Setup { bounded: true, ..twice },
+        Setup { drop: true, ..base },
+        Setup { truncate: true, restarts: restarts - 1, ..base },
+        Setup { crashes: reservations - 1, ..Setup::LARGE_LOSS },
     ]
 }
 

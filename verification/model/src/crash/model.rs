@@ -4,7 +4,8 @@ use stateright::{Model, Property};
 
 use super::property;
 use super::setup::{Flaw, Setup};
-use super::state::{Directory, Operator, Phase, SERVERS, Server, State};
+use super::state::{Directory, Operator, Phase, SERVERS, Server, State, Store};
+use super::truncation::{create, truncate};
 use crate::checker::coverage::Coverage;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +23,14 @@ pub(super) enum Action {
         kept: usize,
     },
     Drop,
+    /// A `TRUNCATE` removes the row, the declaration and the recorded start times.
+    Truncate,
+    /// The operator takes the next step of the recovery from the `TRUNCATE`.
+    Restore,
+    /// A server creates the missing sequence from its start.
+    Create(usize),
+    /// A server restores the declaration. Occurs only with `Flaw::DeclarationCopiedBack`.
+    CopyDeclaration(usize),
 }
 
 /// Each transition returns `None` if it is not enabled in the given state.
@@ -39,6 +48,27 @@ impl CrashModel {
 
     pub(super) fn has(&self, flaw: Flaw) -> bool {
         self.flaw == Some(flaw)
+    }
+
+    /// Takes the next step of a drop, which succeeds only when it is on disk (S36).
+    fn drop_sequence(&self, state: &mut State) -> Option<()> {
+        state.operator = match state.operator {
+            Operator::Flag => {
+                state.write(|store| store.is_dropped = true);
+                if self.has(Flaw::DropUnsynced) {
+                    Operator::Done
+                } else {
+                    Operator::Sync(state.start)
+                }
+            }
+            Operator::Sync(start) if start == state.start => {
+                state.unsynced.clear();
+                Operator::Done
+            }
+            Operator::Sync(_) => Operator::Flag,
+            Operator::Done => return None,
+        };
+        Some(())
     }
 
     /// Returns whether every ID has been reserved, and then issued or burned.
@@ -83,33 +113,16 @@ fn restart(state: &mut State, server: usize, keeps_directory: bool) {
     }
 }
 
-fn drop_sequence(state: &mut State) -> Option<()> {
-    state.operator = match state.operator {
-        Operator::Record => Operator::Flag,
-        Operator::Flag => {
-            state.write(|store| store.is_dropped = true);
-            Operator::Done
-        }
-        Operator::Done => return None,
-    };
-    Some(())
-}
-
 impl Model for CrashModel {
     type State = State;
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let mut state = State::default();
-        if self.setup.declared {
-            state.write(|store| store.recorded = Some(0));
-            if !self.has(Flaw::DeclarationUnsynced) {
-                state.unsynced.clear();
-            }
-        } else if !self.setup.first_use {
-            state.store.recorded = Some(0);
-            state.hosts = [Directory { recorded: Some(0), ..Directory::default() }; SERVERS];
-            state.servers = [Server { phase: Phase::Idle, ..Server::default() }; SERVERS];
+        let store = Store { has_row: true, is_declared: true, ..Store::default() };
+        let mut state = State { store, ..State::default() };
+        state.write(|store| store.recorded = Some(0));
+        if !self.has(Flaw::DeclarationUnsynced) {
+            state.unsynced.clear();
         }
         vec![state]
     }
@@ -131,6 +144,12 @@ impl Model for CrashModel {
         if self.setup.drop {
             actions.push(Action::Drop);
         }
+        if self.setup.truncate {
+            actions.extend([Action::Truncate, Action::Restore]);
+            for server in 0..SERVERS {
+                actions.extend([Action::Create(server), Action::CopyDeclaration(server)]);
+            }
+        }
     }
 
     fn next_state(&self, before: &State, action: Action) -> Option<State> {
@@ -144,7 +163,11 @@ impl Model for CrashModel {
                 restart(&mut state, server, keeps_directory);
             }
             Action::Crash { kept } => crash(&mut state, kept),
-            Action::Drop => drop_sequence(&mut state)?,
+            Action::Drop => self.drop_sequence(&mut state)?,
+            Action::Truncate => truncate(&mut state)?,
+            Action::Restore => self.restore(&mut state)?,
+            Action::Create(server) => create(&mut state, server)?,
+            Action::CopyDeclaration(server) => self.copy_declaration(&mut state, server)?,
         }
         self.forget_unused(&mut state);
         Some(state)

@@ -4,7 +4,7 @@ use stateright::Property;
 
 use super::model::CrashModel;
 use super::setup::Setup;
-use super::state::Violation;
+use super::state::{Operator, Violation};
 
 pub(super) const UNIQUE: &str = "no ID is issued twice";
 pub(super) const NO_NEEDLESS_SKIP: &str = "no server skips without a crash";
@@ -17,6 +17,7 @@ pub(super) enum Event {
     Burned,
     SkipShared,
     SkipRefused,
+    TruncationRecovered,
 }
 
 impl From<Event> for u16 {
@@ -32,6 +33,11 @@ pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
     let mut all = vec![
         always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)),
         always(NO_REVIVAL, |_, state| state.violation != Some(Violation::Revival)),
+        always(NO_NEEDLESS_SKIP, |_, state| state.violation != Some(Violation::NeedlessSkip)),
+        always(NO_LASTING_STOP, |_, state| state.violation != Some(Violation::LastingStop)),
+        sometimes("a server resumes after the other's skip", |model, _| {
+            model.coverage.contains(Event::SkipShared)
+        }),
         sometimes("a crash burns a confirmed ID", |model, _| {
             model.coverage.contains(Event::Burned)
         }),
@@ -47,14 +53,14 @@ pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
         })
     });
 
-    if !setup.independent {
-        all.extend([
-            always(NO_NEEDLESS_SKIP, |_, state| state.violation != Some(Violation::NeedlessSkip)),
-            always(NO_LASTING_STOP, |_, state| state.violation != Some(Violation::LastingStop)),
-            sometimes("a server resumes after the other's skip", |model, _| {
-                model.coverage.contains(Event::SkipShared)
-            }),
-        ]);
+    if setup.drop {
+        all.push(sometimes("a drop succeeds", |_, state| state.operator == Operator::Done));
+    }
+    if setup.truncate {
+        all.push(sometimes(
+            "a server reserves after the recovery from a `TRUNCATE`",
+            |model, _| model.coverage.contains(Event::TruncationRecovered),
+        ));
     }
     all
 }

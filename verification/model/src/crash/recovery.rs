@@ -1,4 +1,4 @@
-//! Automatic recovery: skipping ahead (S25), and continuing from a watermark store (S26).
+//! Automatic recovery: skipping ahead (S25).
 
 use super::model::CrashModel;
 use super::property::Event;
@@ -6,45 +6,25 @@ use super::setup::{Flaw, MARGIN};
 use super::state::{Operator, Phase, Position, State, Violation};
 
 impl CrashModel {
-    pub(super) fn is_skip_due(&self, state: &State, index: usize) -> bool {
-        !self.setup.independent && state.servers[index].settled < state.start
-    }
-
-    /// Returns whether a skip will end the stop of a server whose row is behind. A new process can
-    /// find the watermark of a lost skip although the restart is already recorded.
-    pub(super) fn is_stop_temporary(&self, state: &State, index: usize) -> bool {
-        self.is_skip_due(state, index) || state.evidence(index).0.skip_for.is_some()
-    }
-
     /// Begins a recovery if one is due, and returns the server's new phase.
     pub(super) fn recover(&self, state: &mut State, index: usize) -> Option<Phase> {
         let is_due = match state.servers[index].phase {
-            Phase::Stopped if self.setup.independent => {
-                state.operator == Operator::Record || self.has(Flaw::DropRecordIgnored)
-            }
-            Phase::Stopped => self.is_stop_temporary(state, index),
-            Phase::Idle => self.is_skip_due(state, index),
+            Phase::Stopped => state.is_stop_temporary(index),
+            Phase::Idle => state.is_skip_due(index),
             _ => false,
         };
-        if !is_due || state.store.is_dropped {
+        if !is_due || state.store.is_dropped || !state.store.has_row {
             return None;
         }
 
         state.servers[index].view = state.start;
         state.servers[index].follows_drop = state.operator == Operator::Done;
-        let row = state.store.row;
-        let evidence = state.evidence(index);
 
-        Some(if self.setup.independent {
-            if evidence.contradicts(row) {
-                Phase::Moving(row, evidence.0.value + 1)
-            } else {
-                resume(state, index)
-            }
-        } else if self.has(Flaw::StartTimesReadFirst) && state.store.recorded < Some(state.start) {
+        let is_unrecorded = state.store.recorded < Some(state.start);
+        Some(if self.has(Flaw::StartTimesReadFirst) && is_unrecorded {
             Phase::PlanningLate
         } else {
-            Phase::Planning(row)
+            Phase::Planning(state.store.row)
         })
     }
 
@@ -62,6 +42,10 @@ impl CrashModel {
             Phase::Skipping(old, value) => self.skip(state, index, old, value),
             Phase::Waiting => {
                 state.unsynced.clear();
+                // S33: the skip is on disk, so the IDs that follow it need no further wait.
+                if view == state.start {
+                    state.checkpoint = state.store.row.value;
+                }
                 Phase::Recording
             }
             Phase::Recording if view == state.start || self.has(Flaw::LatestStartTimesRecorded) => {
@@ -69,13 +53,6 @@ impl CrashModel {
                 resume(state, index)
             }
             Phase::Recording => Phase::Idle,
-            Phase::Moving(old, value) => match state.swap(old, value, None) {
-                Some(new) => {
-                    self.raise(state, index, new);
-                    resume(state, index)
-                }
-                None => Phase::Stopped,
-            },
             _ => return None,
         })
     }
@@ -135,7 +112,7 @@ impl CrashModel {
         if state.start == 0 {
             state.violation = Some(Violation::NeedlessSkip);
         }
-        self.raise(state, index, new);
+        state.raise(index, new);
         self.wait()
     }
 

@@ -3,7 +3,7 @@
 use super::model::CrashModel;
 use super::property::Event;
 use super::setup::{Flaw, MARGIN};
-use super::state::{Phase, Position, State, Violation, Watermark};
+use super::state::{Phase, Position, State, Truncation, Violation, Watermark};
 
 impl CrashModel {
     /// Takes the next step of a server, and returns its new phase.
@@ -21,12 +21,17 @@ impl CrashModel {
             Phase::Reading(_) if !knows_latest_start && !self.has(Flaw::UncheckedBeforeWrite) => {
                 Phase::Idle
             }
+            // S32: only the store's own copy of the declaration lets a server reserve.
+            Phase::Reading(_) if !state.store.is_declared || !state.store.has_row => Phase::Idle,
             Phase::Reading(evidence) => self.read(state, index, evidence),
             Phase::Writing(old) if may_reserve => match state.swap(old, old.value + 1, None) {
                 Some(new) => {
                     state.reservations += 1;
                     state.store.reserved += 1;
                     state.servers[index].memory.raise(new);
+                    if state.truncation == Truncation::Recovered {
+                        self.coverage.record(Event::TruncationRecovered);
+                    }
                     self.cover(state, new)
                 }
                 None => Phase::Idle,
@@ -44,11 +49,11 @@ impl CrashModel {
                 }
             }
             Phase::Confirmed(new) => {
-                self.raise(state, index, new);
+                state.raise(index, new);
                 Phase::Raised(new.value)
             }
             Phase::Checked(new) => {
-                self.raise(state, index, new);
+                state.raise(index, new);
                 self.issue(state, new.value)
             }
             Phase::Raised(id) if knows_latest_start || self.has(Flaw::UncheckedAfterWrite) => {
@@ -81,7 +86,7 @@ impl CrashModel {
         if self.has(Flaw::CheckpointUnsynced) {
             state.checkpoint = new.value;
         }
-        if self.setup.declared && new.value > synced + MARGIN {
+        if new.value > synced + MARGIN && !self.has(Flaw::RangeUnsynced) {
             Phase::Syncing(new)
         } else {
             Phase::Confirmed(new)
@@ -90,7 +95,7 @@ impl CrashModel {
 
     fn must_wait(&self, state: &State, index: usize) -> bool {
         let takes_part = index == 0 || !self.has(Flaw::DeclarationIgnored);
-        takes_part && self.is_skip_due(state, index) && !self.has(Flaw::ReservedBeforeSkip)
+        takes_part && state.is_skip_due(index) && !self.has(Flaw::ReservedBeforeSkip)
     }
 
     /// Reads the row and compares it with the watermarks (S17).
@@ -100,7 +105,7 @@ impl CrashModel {
             return Phase::Stopped;
         }
         if evidence.contradicts(row) {
-            let is_due = self.setup.independent || self.is_stop_temporary(state, index);
+            let is_due = state.is_stop_temporary(index);
             return if is_due { Phase::Stopped } else { self.stop_for_good(state) };
         }
         state.servers[index].memory.raise(row);
@@ -113,15 +118,6 @@ impl CrashModel {
             state.violation = Some(Violation::LastingStop);
         }
         Phase::Stopped
-    }
-
-    /// Raises the server's watermarks (S18).
-    pub(super) fn raise(&self, state: &mut State, index: usize, position: Position) {
-        state.hosts[index].watermark.raise(position);
-        state.servers[index].memory.raise(position);
-        if self.setup.independent {
-            state.independent.raise(position);
-        }
     }
 
     fn issue(&self, state: &mut State, id: u8) -> Phase {

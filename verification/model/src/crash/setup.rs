@@ -36,21 +36,26 @@ pub enum Flaw {
     LostSkipCounted,
     /// S25: a sequence whose skip is refused continues without it.
     RefusedSkipResumed,
-    /// S26: automatic recovery ignores the record of a drop.
-    DropRecordIgnored,
     /// S32: the declaration returns before the first record of the start times is on disk.
     DeclarationUnsynced,
     /// S32: the second client does not take part in the skip.
     DeclarationIgnored,
+    /// S32: a server copies the declaration back to a store that has lost it.
+    DeclarationCopiedBack,
+    /// S32: a recovery restores the declaration before the row.
+    DeclaredBeforeRows,
+    /// S33: a client never waits for the disk before it issues an ID.
+    RangeUnsynced,
     /// S33: a client compares only its own range with the margin.
     BurstUncounted,
     /// S33: a value counts as on disk as soon as it is confirmed.
     CheckpointUnsynced,
+    /// S36: a drop returns before it is on disk.
+    DropUnsynced,
 }
 
-/// Bounds of an exploration with two servers.
+/// Bounds of an exploration with two servers, in a store whose protection is `skip-ahead`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Setup {
     /// Total number of IDs that the servers may reserve.
     pub reservations: u8,
@@ -60,16 +65,12 @@ pub struct Setup {
     pub lost_ids: u8,
     /// Maximum number of server restarts, with or without the host directory.
     pub restarts: u8,
-    /// Whether a watermark store is configured.
-    pub independent: bool,
     /// Whether the operator drops the sequence.
     pub drop: bool,
     /// Whether too few IDs remain for a skip.
     pub bounded: bool,
-    /// Whether no start times are recorded yet.
-    pub first_use: bool,
-    /// Whether the store declares skipping, so that IDs beyond the margin wait for the disk.
-    pub declared: bool,
+    /// Whether a `TRUNCATE` empties the store, and an operator then recovers it.
+    pub truncate: bool,
 }
 
 impl Setup {
@@ -78,20 +79,18 @@ impl Setup {
         crashes: 1,
         lost_ids: MARGIN - 1,
         restarts: 0,
-        independent: false,
         drop: false,
         bounded: false,
-        first_use: false,
-        declared: false,
+        truncate: false,
     };
 
-    /// A declared store, in which a crash can lose every reservation.
-    pub(super) const DECLARED: Self =
-        Self { declared: true, reservations: MARGIN + 2, lost_ids: MARGIN + 2, ..Self::BASE };
+    /// A setup in which a crash can lose every reservation that is not on disk.
+    pub(super) const LARGE_LOSS: Self =
+        Self { reservations: MARGIN + 2, lost_ids: MARGIN + 2, ..Self::BASE };
 
     /// Returns whether the servers must recover from every crash without an operator.
     pub(super) fn is_within_bound(self) -> bool {
-        self.independent || (self.lost_ids < MARGIN && !self.bounded)
+        self.lost_ids < MARGIN && !self.bounded && !self.truncate
     }
 }
 
@@ -106,16 +105,11 @@ impl fmt::Display for Setup {
             1 => write!(f, "1 crash that loses up to {lost}")?,
             crashes => write!(f, "{crashes} crashes that each lose up to {lost}")?,
         }
-        if self.independent {
-            f.write_str("; a watermark store")?;
-        } else {
-            write!(f, "; a margin of {MARGIN}")?;
-        }
+        write!(f, "; a margin of {MARGIN}")?;
         let options = [
-            (self.declared, "; the store declares skipping"),
             (self.drop, "; the operator drops the sequence"),
             (self.bounded, "; too few IDs remain for a skip"),
-            (self.first_use, "; no start times are recorded yet"),
+            (self.truncate, "; a `TRUNCATE` empties the store"),
         ];
         options.iter().filter(|(is_set, _)| *is_set).try_for_each(|(_, text)| f.write_str(text))
     }

@@ -41,8 +41,11 @@ pub(super) struct Directory {
 
 /// Everything that a crash can set back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Store {
     pub(super) row: Position,
+    pub(super) has_row: bool,
+    pub(super) is_declared: bool,
     pub(super) is_dropped: bool,
     /// Whether the journal stops the sequence until an operator recovers it.
     pub(super) is_in_doubt: bool,
@@ -81,8 +84,6 @@ pub(super) enum Phase {
     Waiting,
     /// About to record the start times.
     Recording,
-    /// About to move the row to the value, beyond the watermark store's evidence.
-    Moving(Position, u8),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -102,9 +103,21 @@ pub(super) struct Server {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) enum Operator {
     #[default]
-    Record,
     Flag,
+    /// Waits until the flag is on disk. The nodes had these start times when it was written.
+    Sync(Start),
     Done,
+}
+
+/// The progress of a `TRUNCATE` and of the operator's recovery from it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) enum Truncation {
+    #[default]
+    NotYet,
+    Emptied,
+    /// The recovery has restored either the row or the declaration.
+    Recovering,
+    Recovered,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -123,10 +136,10 @@ pub(super) struct State {
     pub(super) start: Start,
     /// The latest value that is recorded as on disk. Losing this record only causes a wait.
     pub(super) checkpoint: u8,
-    pub(super) independent: Watermark,
     pub(super) hosts: [Directory; SERVERS],
     pub(super) servers: [Server; SERVERS],
     pub(super) operator: Operator,
+    pub(super) truncation: Truncation,
     pub(super) reservations: u8,
     pub(super) restarts: u8,
     /// Ghost state: one bit for each issued ID.
@@ -151,7 +164,7 @@ impl State {
         value: u8,
         skip_for: Option<Start>,
     ) -> Option<Position> {
-        (self.store.row == old && !self.store.is_dropped).then(|| {
+        (self.store.has_row && self.store.row == old && !self.store.is_dropped).then(|| {
             let new = Position { value, written_in: self.start, skip_for };
             self.write(|store| store.row = new);
             new
@@ -161,10 +174,24 @@ impl State {
     /// Returns the furthest position that `server` can know of.
     pub(super) fn evidence(&self, server: usize) -> Watermark {
         let mut furthest = self.servers[server].memory;
-        for other in [self.hosts[server].watermark, self.independent] {
-            furthest.raise(other.0);
-        }
+        furthest.raise(self.hosts[server].watermark.0);
         furthest
+    }
+
+    /// Raises the watermarks of `server` (S18).
+    pub(super) fn raise(&mut self, server: usize, position: Position) {
+        self.hosts[server].watermark.raise(position);
+        self.servers[server].memory.raise(position);
+    }
+
+    pub(super) fn is_skip_due(&self, server: usize) -> bool {
+        self.servers[server].settled < self.start
+    }
+
+    /// Returns whether a skip will end the stop of a server whose row is behind. A new process can
+    /// find the watermark of a lost skip although the restart is already recorded.
+    pub(super) fn is_stop_temporary(&self, server: usize) -> bool {
+        self.is_skip_due(server) || self.evidence(server).0.skip_for.is_some()
     }
 
     /// Records that the restart `start` has been dealt with. Records only move forward.

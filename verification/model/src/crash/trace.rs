@@ -29,14 +29,25 @@ impl Trace for CrashModel {
                 return format!("The cluster CRASHES and loses {lost}.");
             }
             Action::Drop => {
-                let step = match before.operator {
-                    Operator::Record if self.setup.independent => {
-                        "records the drop in the watermark store"
+                let step = match (before.operator, after.operator) {
+                    (Operator::Flag, Operator::Done) => {
+                        "DROPS the sequence, and the command succeeds"
                     }
-                    Operator::Record => "records the drop on the operator's own host",
-                    Operator::Flag | Operator::Done => "DROPS the sequence",
+                    (Operator::Flag, _) => "DROPS the sequence",
+                    (_, Operator::Done) => "waits until the drop is on disk",
+                    _ => "learns that the outcome of the drop is unknown",
                 };
                 return format!("The operator {step}.");
+            }
+            Action::Truncate => return "A `TRUNCATE` EMPTIES the store.".to_owned(),
+            Action::Restore => {
+                let declares = after.store.is_declared && !before.store.is_declared;
+                let restored = if declares { "declaration" } else { "row" };
+                return format!("The operator's recovery restores the {restored}.");
+            }
+            Action::Create(server) => (server, "CREATES the sequence from its start".to_owned()),
+            Action::CopyDeclaration(server) => {
+                (server, "copies the declaration back to the store".to_owned())
             }
         };
 
@@ -47,12 +58,10 @@ impl Trace for CrashModel {
         let store = state.store;
         let skip = if store.row.skip_for.is_some() { " (skip)" } else { "" };
         let dropped = if store.is_dropped { " (dropped)" } else { "" };
-        let evidence = match store.recorded {
-            _ if self.setup.independent => format!("independent={}", state.independent.0.value),
-            Some(start) => format!("recorded={start}"),
-            None => "recorded=none".to_owned(),
-        };
-        format!("row={}{skip}{dropped} crashes={} {evidence}", store.row.value, state.start)
+        let undeclared = if store.is_declared { "" } else { " (undeclared)" };
+        let row = if store.has_row { store.row.value.to_string() } else { "none".to_owned() };
+        let recorded = store.recorded.map_or("none".to_owned(), |start| start.to_string());
+        format!("row={row}{skip}{dropped}{undeclared} crashes={} recorded={recorded}", state.start)
     }
 
     fn describe_violation(&self, state: &State) -> String {
@@ -68,10 +77,8 @@ impl Trace for CrashModel {
 
 fn first_recovery_step(next: Phase) -> &'static str {
     match next {
-        Phase::Planning(_) => "notices the restart and reads the row",
         Phase::PlanningLate => "notices the restart and finds it unrecorded",
-        Phase::Moving(..) => "begins a recovery and reads the evidence",
-        _ => "finds nothing left to recover and RESUMES",
+        _ => "notices the restart and reads the row",
     }
 }
 
@@ -85,9 +92,13 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
 
         (Phase::Idle, _) => "starts a reservation and reads the watermarks",
         (_, Phase::Stopped) if before.store.is_dropped => "finds the sequence dropped and STOPS",
+        (Phase::Reading(_), Phase::Idle) if before.servers[server].view == before.start => {
+            "finds no declaration or no row, and is refused"
+        }
         (Phase::Reading(_), Phase::Idle) => "notices the restart and abandons the attempt",
-        (Phase::Writing(_) | Phase::Skipping(..), Phase::Idle)
-        | (Phase::Moving(..), Phase::Stopped) => "sends a write, which is not applied",
+        (Phase::Writing(_) | Phase::Skipping(..), Phase::Idle) => {
+            "sends a write, which is not applied"
+        }
         (_, Phase::Stopped) => "finds the row behind a watermark and STOPS",
         (Phase::Reading(_), _) => "reads the row",
         (Phase::Writing(old), _) => {
@@ -122,7 +133,6 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
             "records the start times and RESUMES"
         }
         (Phase::Recording, _) => "notices another restart and starts over",
-        (Phase::Moving(_, value), _) => return format!("moves the row to {value} and RESUMES"),
         (Phase::Stopped, _) => "stays stopped",
     };
     text.to_owned()
