@@ -226,9 +226,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "missed-write",
             "both-databases-lose",
             "reservation-spans-losses",
-            "declaration-lost",
-            "legacy-client-restored",
-            "legacy-client-overtakes"
+            "declaration-reverted"
         ]
     );
 }

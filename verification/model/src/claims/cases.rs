@@ -2,8 +2,8 @@
 
 use super::model::{BOTH_LOST, CONSECUTIVE, CONTINUES, HEEDS_HOST, UNIQUE};
 use super::setup::Feature::{
-    Host, Init, Key, Legacy, LostDeclaration, Move, NewTables, Pauses, Reconcile, Timeouts,
-    Unconfigured,
+    Host, Init, Key, LostDeclaration, Move, NewTables, Pauses, Reconcile, RevertedDeclaration,
+    SlowClaims, Timeouts, Unconfigured,
 };
 use super::setup::{Flaw, Losses, Setup};
 use crate::checker::suite::{Case, Outcome, Section};
@@ -11,7 +11,7 @@ use crate::checker::suite::{Case, Outcome, Section};
 pub(super) const SECTIONS: [Section<Setup>; 2] =
     [("Claims: required rules", &REQUIRED), ("Claims: remaining windows", &WINDOWS)];
 
-const REQUIRED: [Case<Setup>; 28] = [
+const REQUIRED: [Case<Setup>; 29] = [
     Case {
         name: "range-unclaimed",
         rule: "S29",
@@ -101,14 +101,6 @@ const REQUIRED: [Case<Setup>; 28] = [
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
-        name: "slow-claim-unchecked",
-        rule: "S29",
-        description: "a client does not read the row again after a slow claim",
-        rules: Some(Flaw::SlowClaimUnchecked),
-        setup: Setup::new(1, Losses::Crashes, &[Key, Legacy]),
-        outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
         name: "host-raised-first",
         rule: "S29",
         description: "a client raises its host's watermark before its claim",
@@ -135,9 +127,10 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "repair-copies-uuid",
         rule: "S30",
-        description: "a repair writes the UUID of the watermark",
+        description: "a repair writes the UUID of the watermark, which hides the loss from a slow \
+            claim",
         rules: Some(Flaw::RepairCopiesUuid),
-        setup: Setup::new(1, Losses::Crashes, &[Key, Legacy, Reconcile]),
+        setup: Setup::new(1, Losses::InTurn, &[Key, Reconcile, SlowClaims, Move]),
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -205,11 +198,27 @@ const REQUIRED: [Case<Setup>; 28] = [
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
+        name: "slow-claim-unchecked",
+        rule: "S31",
+        description: "a client does not read the row again after a slow claim",
+        rules: Some(Flaw::SlowClaimUnchecked),
+        setup: Setup::new(1, Losses::InTurn, &[Key, Reconcile, SlowClaims]),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
         name: "declaration-ignored",
         rule: "S32",
         description: "a client without the watermark store ignores the declaration",
         rules: Some(Flaw::DeclarationIgnored),
         setup: Setup::new(1, Losses::Store, &[Key, Unconfigured]),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "declaration-lost",
+        rule: "S32",
+        description: "a client that finds no declaration reserves without a protection",
+        rules: Some(Flaw::MissingDeclarationIgnored),
+        setup: Setup::new(1, Losses::Store, &[Key, Unconfigured, LostDeclaration]),
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -225,7 +234,7 @@ const REQUIRED: [Case<Setup>; 28] = [
         rule: "S32",
         description: "the declaration is kept only in the store",
         rules: Some(Flaw::DeclarationOnlyInStore),
-        setup: Setup::new(1, Losses::Store, &[Key, LostDeclaration]),
+        setup: Setup::new(1, Losses::Store, &[Key, RevertedDeclaration]),
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -238,7 +247,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     },
 ];
 
-const WINDOWS: [Case<Setup>; 5] = [
+const WINDOWS: [Case<Setup>; 3] = [
     Case {
         name: "both-databases-lose",
         rule: "S31",
@@ -257,28 +266,12 @@ const WINDOWS: [Case<Setup>; 5] = [
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
-        name: "declaration-lost",
+        name: "declaration-reverted",
         rule: "S32",
-        description: "a client without the watermark store finds a store that has lost the \
-            declaration",
+        description: "a client without the watermark store finds a store that has gone back to the \
+            protection `off`",
         rules: None,
-        setup: Setup::new(1, Losses::Store, &[Key, Unconfigured, LostDeclaration]),
+        setup: Setup::new(1, Losses::Store, &[Key, Unconfigured, RevertedDeclaration]),
         outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
-        name: "legacy-client-restored",
-        rule: "S29",
-        description: "a store goes back without a restart while release 0.1.4 reserves",
-        rules: None,
-        setup: Setup::new(1, Losses::Store, &[Key, Legacy]),
-        outcome: Outcome::Violates(UNIQUE),
-    },
-    Case {
-        name: "legacy-client-overtakes",
-        rule: "S29",
-        description: "release 0.1.4 raises the watermark of a key past a claim in flight",
-        rules: None,
-        setup: Setup::new(2, Losses::None, &[Key, Legacy]),
-        outcome: Outcome::Violates(CONSECUTIVE),
     },
 ];

@@ -2,7 +2,7 @@
 
 use super::model::ClaimModel;
 use super::setup::{Feature, Flaw, Losses};
-use super::state::{Client, End, Independent, Range, State, Step, bits};
+use super::state::{Client, Declaration, End, Independent, Range, State, Step, bits};
 
 /// What a client has done in one step.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +44,7 @@ impl ClaimModel {
             Step::Claiming if reads_first => (Event::GaveUp, Step::Idle),
             Step::Claiming | Step::Committing => self.claim(state, index, copy),
             Step::Checking if !is_unrivaled && !reads_first => (Event::GaveUp, Step::Idle),
-            Step::Checking if client.spans_crash && !self.has(Flaw::SlowClaimUnchecked) => {
+            Step::Checking if client.is_slow && !self.has(Flaw::SlowClaimUnchecked) => {
                 (Event::Checked, Step::Rereading)
             }
             Step::Rereading if state.row(copy).writer != Some(index) => (Event::GaveUp, Step::Idle),
@@ -52,8 +52,6 @@ impl ClaimModel {
                 state.independent(copy).raise(range.lineage, range.new, None);
                 (Event::Raised, Step::Issuing)
             }
-            // S24: release 0.1.4 notices a restart of the nodes.
-            Step::Issuing if client.spans_crash => (Event::GaveUp, Step::Idle),
             Step::Checking | Step::Rereading | Step::Issuing => {
                 self.raise_host(state, index);
                 state.issue(bits(range.old, range.new), client.is_warned);
@@ -81,20 +79,25 @@ impl ClaimModel {
     fn begin(&self, state: &mut State, index: usize, copy: usize) -> Option<Step> {
         let row = *state.row(copy);
         if self.is_unconfigured(index) {
-            let ignores = self.has(Flaw::DeclarationIgnored) || self.has(Flaw::DeclarationReadOnce);
-            return (!row.is_declared || ignores).then_some(Step::Reserving(0));
+            let may_reserve = match row.declaration {
+                Declaration::Missing => self.has(Flaw::MissingDeclarationIgnored),
+                Declaration::Off => true,
+                Declaration::Independent => {
+                    self.has(Flaw::DeclarationIgnored) || self.has(Flaw::DeclarationReadOnce)
+                }
+            };
+            return may_reserve.then_some(Step::Reserving(0));
         }
         state.independent(copy).listed[row.lineage] = true;
         let found = *state.independent(copy);
         let is_declared = if self.has(Flaw::DeclarationOnlyInStore) {
-            row.is_declared
+            row.declaration == Declaration::Independent
         } else {
             state.is_declared
         };
-        let is_legacy = index == 1 && self.with(Feature::Legacy);
         state.clients[index] = Client {
             range: Range { lineage: row.lineage, ..Range::default() },
-            claims: is_declared && !is_legacy && !self.has(Flaw::RangeUnclaimed),
+            claims: is_declared && !self.has(Flaw::RangeUnclaimed),
             knows_other_lineage: found.listed[1 - row.lineage],
             knows_drop: found.is_dropped,
             ..Client::default()
@@ -153,8 +156,6 @@ impl ClaimModel {
         let client = &mut state.clients[index];
         client.range = Range { old: row.value, new, ..client.range };
         let step = if client.claims {
-            // The time limit of a claim starts with the write.
-            client.spans_crash = false;
             Step::Claiming
         } else if self.is_unconfigured(index) {
             Step::Issuing
@@ -170,11 +171,14 @@ impl ClaimModel {
 
     /// Returns the UUID of a client's attempt, unless no step compares it, which saves states.
     fn uuid(&self, index: usize) -> Option<usize> {
-        (self.setup.losses == Losses::Crashes || self.has(Flaw::UuidProvesClaim)).then_some(index)
+        (self.with(Feature::SlowClaims) || self.has(Flaw::UuidProvesClaim)).then_some(index)
     }
 
     pub(super) fn repair(&self, state: &mut State, copy: usize, watermark: u8) {
-        let writer = state.independent(copy).writer.filter(|_| self.has(Flaw::RepairCopiesUuid));
+        // The UUID of a later watermark does not belong to this value.
+        let latest = *state.independent(copy);
+        let copies_uuid = self.has(Flaw::RepairCopiesUuid) && latest.furthest() == watermark;
+        let writer = latest.writer.filter(|_| copies_uuid);
         let value = watermark + u8::from(self.has(Flaw::RepairSkips));
         state.row(copy).value = value;
         state.row(copy).writer = writer;

@@ -2,7 +2,7 @@
 
 use super::model::ClaimModel;
 use super::setup::{Feature, Losses};
-use super::state::{Database, Independent, Row, State, Step, bits};
+use super::state::{Database, Declaration, Independent, Row, State, bits};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -37,7 +37,7 @@ impl ClaimModel {
     fn may_lose(&self, state: &State, database: Database) -> bool {
         match self.setup.losses {
             Losses::None => false,
-            Losses::Store | Losses::Crashes => database == Database::Store,
+            Losses::Store => database == Database::Store,
             Losses::Independent => database == Database::Independent,
             Losses::InTurn => {
                 state.damaged.map_or(state.overlaps == [false; 3], |it| it == database)
@@ -48,11 +48,17 @@ impl ClaimModel {
 
     fn add_earlier_rows(&self, state: &State, faults: &mut Vec<Fault>) {
         let now = state.rows[0];
-        let is_declared = now.is_declared && !self.with(Feature::LostDeclaration);
+        let declaration = if self.with(Feature::LostDeclaration) {
+            Declaration::Missing
+        } else if self.with(Feature::RevertedDeclaration) {
+            Declaration::Off
+        } else {
+            now.declaration
+        };
         for value in 0..=now.value {
             let writer = now.writer.filter(|_| value == now.value);
             for lineage in 0..=usize::from(self.with(Feature::NewTables)) {
-                let row = Row { value, writer, lineage, is_dropped: false, is_declared };
+                let row = Row { value, writer, lineage, is_dropped: false, declaration };
                 faults.push(Fault::StoreGoesBack(row));
             }
         }
@@ -99,11 +105,6 @@ impl ClaimModel {
 
         match self.setup.losses {
             Losses::Both => state.lost[database as usize] |= lost,
-            Losses::Crashes => {
-                for client in &mut state.clients {
-                    client.spans_crash = client.step != Step::Idle;
-                }
-            }
             Losses::InTurn => {
                 state.damaged = Some(database);
                 state.overlaps = state.in_flight();

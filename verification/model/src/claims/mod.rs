@@ -11,7 +11,8 @@ mod trace;
 
 use self::model::ClaimModel;
 use self::setup::Feature::{
-    Creation, Host, Init, Key, Legacy, Move, NewTables, Reconcile, Split, Timeouts, Unconfigured,
+    Creation, Host, Init, Key, LostDeclaration, Move, NewTables, Reconcile, SlowClaims, Split,
+    Timeouts, Unconfigured,
 };
 use self::setup::{Flaw, Losses, Setup};
 use crate::checker::suite::{Scenario, Suite};
@@ -21,7 +22,7 @@ use crate::checker::trace::Trace;
 pub const SUITE: Suite<Setup> =
     Suite { exhaustive: &setups(3), quick: &setups(2), sections: &cases::SECTIONS };
 
-const fn setups(ids: u8) -> [Setup; 14] {
+const fn setups(ids: u8) -> [Setup; 15] {
     [
         Setup::new(ids + 1, Losses::None, &[Key, Reconcile]),
         Setup::new(ids, Losses::Store, &[Split, Move]),
@@ -29,14 +30,15 @@ const fn setups(ids: u8) -> [Setup; 14] {
         Setup::new(ids, Losses::Store, &[NewTables, Move]),
         Setup::new(ids, Losses::Store, &[Key, NewTables, Split]),
         Setup::new(ids, Losses::Store, &[Creation, Split]),
+        Setup::new(ids, Losses::Store, &[Key, Unconfigured, LostDeclaration, Reconcile]),
         Setup::new(ids, Losses::Independent, &[Split, Timeouts, Move]),
         Setup::new(ids, Losses::InTurn, &[Reconcile, Move]),
         Setup::new(ids, Losses::InTurn, &[Reconcile, Split]),
         Setup::new(ids - 1, Losses::InTurn, &[Key, Reconcile, NewTables]),
         Setup::new(ids, Losses::InTurn, &[Init, Unconfigured, Reconcile]),
+        Setup::new(ids, Losses::InTurn, &[Reconcile, SlowClaims, Timeouts]),
         Setup::new(ids, Losses::Both, &[Host, Move]),
         Setup::new(ids - 1, Losses::Both, &[Key, NewTables]),
-        Setup::new(ids, Losses::Crashes, &[Legacy, Timeouts, Reconcile]),
     ]
 }
 

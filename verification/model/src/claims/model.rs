@@ -4,7 +4,7 @@ use stateright::{Model, Property};
 
 use super::faults::Fault;
 use super::setup::{Feature, Flaw, Losses, Setup};
-use super::state::{Database, End, State, Step, bits};
+use super::state::{Database, Declaration, End, State, Step, bits};
 
 pub(super) const UNIQUE: &str = "no ID is issued twice";
 pub(super) const BOTH_LOST: &str = "an ID is issued twice only if both databases lost it";
@@ -38,6 +38,8 @@ pub(super) enum Action {
     },
     TimeOut(usize),
     Abandon(usize),
+    /// A client's claim takes so long that a reconciliation no longer waits for it.
+    Stall(usize),
     Declare,
     Fault(Fault),
 }
@@ -70,7 +72,8 @@ impl Model for ClaimModel {
 
     fn init_states(&self) -> Vec<State> {
         let mut state = State { is_declared: !self.with(Feature::Init), ..State::default() };
-        state.rows[0].is_declared = state.is_declared;
+        state.rows[0].declaration =
+            if state.is_declared { Declaration::Independent } else { Declaration::Off };
         state.independents[0].listed = [true, !self.with(Feature::Key)];
         state.damaged = self.with(Feature::Init).then_some(Database::Independent);
         vec![state]
@@ -96,6 +99,9 @@ impl Model for ClaimModel {
             }
             if client.step == Step::Claiming && self.with(Feature::Timeouts) {
                 actions.extend([Action::TimeOut(index), Action::Abandon(index)]);
+            }
+            if client.step == Step::Claiming && !client.is_slow && self.with(Feature::SlowClaims) {
+                actions.push(Action::Stall(index));
             }
         }
         actions.extend((!state.is_declared).then_some(Action::Declare));
@@ -129,6 +135,7 @@ impl Model for ClaimModel {
                 }
             }
             Action::Abandon(index) => state.finish(index),
+            Action::Stall(index) => state.clients[index].is_slow = true,
             Action::Declare => self.declare(&mut state),
             Action::Fault(fault) => self.inject(&mut state, fault),
         }
@@ -166,6 +173,13 @@ impl Model for ClaimModel {
                     .clients
                     .iter()
                     .any(|client| bits(client.range.old, client.range.new) & state.issued != 0)
+            }));
+        }
+
+        if self.with(Feature::SlowClaims) {
+            properties.push(sometimes("a slow claim outlasts a reconciliation", |_, state| {
+                let is_reconciled = state.reconciliation.is_some_and(|it| it.is_current);
+                is_reconciled && state.overlaps != [false; 3]
             }));
         }
         properties

@@ -2,7 +2,7 @@
 
 use super::model::ClaimModel;
 use super::setup::{Feature, Flaw};
-use super::state::{MOVER, Mover, Reconciliation, State, bits};
+use super::state::{Declaration, MOVER, Mover, Reconciliation, State, bits};
 
 impl ClaimModel {
     pub(super) fn step_mover(&self, state: &mut State, copy: usize) -> Option<Mover> {
@@ -38,7 +38,7 @@ impl ClaimModel {
     pub(super) fn reconcile(&self, state: &mut State, copy: usize) -> Option<()> {
         let Some(found @ Reconciliation { row, .. }) = state.reconciliation.take() else {
             // The first step only reads, so that other actions can come before the writes.
-            let has_waited = state.overlaps == [false; 3] || self.has(Flaw::ReconciledEarly);
+            let has_waited = state.awaited() == [false; 3] || self.has(Flaw::ReconciledEarly);
             state.reconciliation = Some(Reconciliation {
                 row: *state.row(copy),
                 watermark: state.independent(copy).furthest(),
@@ -79,7 +79,7 @@ impl ClaimModel {
     /// Declares the protection. The reconciliation that follows fills the watermark store.
     pub(super) fn declare(&self, state: &mut State) {
         state.is_declared = true;
-        state.rows[0].is_declared = true;
+        state.rows[0].declaration = Declaration::Independent;
         if !self.has(Flaw::FilledEarly) {
             state.overlaps = state.in_flight();
         }

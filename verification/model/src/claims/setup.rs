@@ -29,7 +29,7 @@ pub enum Flaw {
     DropUnreadAfterClaim,
     /// S29: a move reads the watermarks before it writes its entry.
     FinalValueReadEarly,
-    /// S29: a client does not read the row again after a slow claim.
+    /// S31: a client does not read the row again after a slow claim.
     SlowClaimUnchecked,
     /// S29: a client raises its host's watermark before its claim.
     HostRaisedFirst,
@@ -57,6 +57,8 @@ pub enum Flaw {
     ReconciledEarly,
     /// S32: a client without the watermark store ignores the declaration.
     DeclarationIgnored,
+    /// S32: a client that finds no declaration reserves without a protection.
+    MissingDeclarationIgnored,
     /// S32: a client reads the declaration only when it starts.
     DeclarationReadOnce,
     /// S32: the declaration is kept only in the store.
@@ -72,8 +74,6 @@ pub enum Losses {
     None,
     /// The store goes back.
     Store,
-    /// The store goes back only when its nodes restart.
-    Crashes,
     /// The watermark store goes back.
     Independent,
     /// Either goes back, once the other's last loss has been reconciled.
@@ -103,14 +103,16 @@ pub enum Feature {
     Reconcile,
     /// Client A keeps a watermark on its host.
     Host,
-    /// Client B is release 0.1.4 with automatic recovery.
-    Legacy,
+    /// A claim can take longer than a reconciliation waits for it.
+    SlowClaims,
     /// Client B lacks the watermark store.
     Unconfigured,
-    /// The protection is declared while the clients run.
+    /// The protection is `off` at first, and the watermark store is declared while the clients run.
     Init,
-    /// The store can go back to before the declaration.
+    /// The store can lose its declaration, and then has none.
     LostDeclaration,
+    /// The store can go back to a time when its protection was `off`.
+    RevertedDeclaration,
     /// A reservation can last from before a reconciliation until after the next loss.
     Pauses,
 }
@@ -137,7 +139,6 @@ impl fmt::Display for Setup {
         let losses = match self.losses {
             Losses::None => "no data loss",
             Losses::Store => "the store loses data",
-            Losses::Crashes => "the store crashes",
             Losses::Independent => "the watermark store loses data",
             Losses::InTurn => "the databases lose data in turn",
             Losses::Both | Losses::Unreconciled => "both databases lose data",
@@ -154,10 +155,11 @@ impl fmt::Display for Setup {
                 Feature::Move => "a move",
                 Feature::Reconcile => "reconciliation",
                 Feature::Host => "A has a host watermark",
-                Feature::Legacy => "B is release 0.1.4",
+                Feature::SlowClaims => "slow claims",
                 Feature::Unconfigured => "B lacks the watermark store",
-                Feature::Init => "no declaration at first",
+                Feature::Init => "the protection is `off` at first",
                 Feature::LostDeclaration => "the declaration can be lost",
+                Feature::RevertedDeclaration => "the declaration can go back to `off`",
                 Feature::Pauses => "long pauses",
             };
             write!(f, "; {text}")?;

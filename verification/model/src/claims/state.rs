@@ -9,6 +9,15 @@ pub(super) enum Database {
     Independent,
 }
 
+/// The store's own copy of the declaration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) enum Declaration {
+    #[default]
+    Missing,
+    Off,
+    Independent,
+}
+
 /// The contents of the store. A value of 0 also stands for a missing row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Row {
@@ -17,7 +26,7 @@ pub(super) struct Row {
     pub(super) writer: Option<usize>,
     pub(super) lineage: usize,
     pub(super) is_dropped: bool,
-    pub(super) is_declared: bool,
+    pub(super) declaration: Declaration,
 }
 
 /// The contents of the watermark store.
@@ -78,8 +87,8 @@ pub(super) struct Client {
     pub(super) claims: bool,
     pub(super) knows_other_lineage: bool,
     pub(super) knows_drop: bool,
-    /// Whether the store's nodes have restarted during the attempt.
-    pub(super) spans_crash: bool,
+    /// Whether the claim takes longer than a reconciliation waits for it.
+    pub(super) is_slow: bool,
     /// Ghost state: the attempt has found its host ahead of both databases.
     pub(super) is_warned: bool,
 }
@@ -119,6 +128,7 @@ pub(super) struct State {
     pub(super) rows: [Row; 2],
     pub(super) independents: [Independent; 2],
     pub(super) split: Option<Database>,
+    /// Whether the watermark store is declared. That database keeps a copy of the declaration.
     pub(super) is_declared: bool,
     pub(super) host: u8,
     pub(super) clients: [Client; 2],
@@ -148,6 +158,12 @@ impl State {
     pub(super) fn in_flight(&self) -> [bool; 3] {
         let [a, b] = self.clients.map(|client| client.step != Step::Idle);
         [a, b, !matches!(self.mover, Mover::Idle | Mover::Done)]
+    }
+
+    /// Returns the operations that a reconciliation must still wait for.
+    pub(super) fn awaited(&self) -> [bool; 3] {
+        let [a, b] = [0, 1].map(|index| self.overlaps[index] && !self.clients[index].is_slow);
+        [a, b, self.overlaps[MOVER]]
     }
 
     pub(super) fn issue(&mut self, ids: u8, was_warned: bool) {

@@ -3,8 +3,8 @@
 use super::client::Event;
 use super::faults::Fault;
 use super::model::{Action, ClaimModel};
-use super::setup::{Feature, Losses};
-use super::state::{Database, End, Mover, Range, State};
+use super::setup::Feature;
+use super::state::{Database, Declaration, End, Mover, Range, State};
 use crate::checker::trace::{Trace, client_name};
 
 impl Trace for ClaimModel {
@@ -19,6 +19,9 @@ impl Trace for ClaimModel {
             }
             Action::TimeOut(index) => return format!("{}'s claim times out.", client_name(index)),
             Action::Abandon(index) => return format!("{} gives up.", client_name(index)),
+            Action::Stall(index) => {
+                return format!("{}'s claim is DELAYED.", client_name(index));
+            }
             Action::Create { .. } => "A client creates the sequence again.",
             Action::Deliver { .. } => "The delayed claim arrives.",
             Action::Move { .. } => match after.mover {
@@ -33,7 +36,6 @@ impl Trace for ClaimModel {
             Action::Reconcile { .. } => "The reconciliation completes.",
             Action::Declare => "The operator declares the protection.",
             Action::Fault(fault) => match fault {
-                _ if self.setup.losses == Losses::Crashes => "The store CRASHES and restarts.",
                 Fault::StoreGoesBack(row) if row.lineage != before.rows[0].lineage => {
                     "The store is RESTORED into other tables."
                 }
@@ -54,12 +56,17 @@ impl Trace for ClaimModel {
         let watermarks: Vec<_> = (0..=usize::from(self.with(Feature::NewTables)))
             .map(|it| format!("{}{}", independent.values[it], note(!independent.listed[it], "?")))
             .collect();
+        let declaration = match row.declaration {
+            Declaration::Missing => " (undeclared)",
+            Declaration::Off => " (off)",
+            Declaration::Independent => "",
+        };
         let host = self.with(Feature::Host).then(|| format!(" host={}", state.host));
         format!(
             "row={}{}{} independent={}{}{}",
             row.value,
             note(row.is_dropped, " (dropped)"),
-            note(!row.is_declared, " (undeclared)"),
+            declaration,
             watermarks.join(","),
             note(independent.is_dropped, " (dropped)"),
             host.unwrap_or_default(),
