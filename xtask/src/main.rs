@@ -60,15 +60,6 @@ enum Command {
     /// Run a benchmark
     #[command(subcommand)]
     Bench(Bench),
-    /// Short for `check semver`
-    #[command(hide = true)]
-    Semver(scripts::Arguments),
-    /// Short for `check mutations`
-    #[command(hide = true)]
-    Mutations(mutations::Options),
-    /// Short for `check containers`
-    #[command(hide = true)]
-    Containers,
     /// Run the job that a `soak ids --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
@@ -143,9 +134,6 @@ fn main() -> ExitCode {
         Command::Bench(Bench::Keys(options)) => key_bench::run(&options),
         Command::Bench(Bench::Scan(options)) => scan_bench::run(&options),
         Command::Bench(Bench::Script(script)) => scripts::run(script.command()),
-        Command::Semver(given) => check(Check::Script(scripts::Check::Semver(given))),
-        Command::Mutations(options) => check(Check::Mutations(options)),
-        Command::Containers => check(Check::Containers),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
         Command::SoakLibrary(options) => return soak::library::exit_code(&options),
         Command::Prebuild => interrupt::install().and_then(|()| cargo::prebuild()),

@@ -37,7 +37,7 @@ neither has a quorum during the partition, and one `lseq serve --ahead 20m` that
 IDs/s. The nodes have default settings, and the stores have `--protection skip-ahead`.")]
 pub(crate) struct Options {
     /// Duration of the partition in seconds
-    #[arg(long, alias = "cut", default_value_t = 300)]
+    #[arg(long, default_value_t = 300)]
     #[arg(value_parser = clap::value_parser!(u64).range(20..=600))]
     partition: u64,
     /// Use this `lseq` binary instead of building one; every user must be able to run it
