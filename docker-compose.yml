@@ -14,7 +14,7 @@
 # ScyllaDB, one node, so `lseq init` takes no `--rf`:
 #   docker compose --profile scylla up -d --wait scylla
 #   export LSEQ_STORE=scylla://127.0.0.1:9142/shop
-#   lseq init --protection skip-ahead
+#   lseq init
 
 x-cassandra: &cassandra
   # Must match the default version in xtask/src/cluster/version.rs.
@@ -116,14 +116,14 @@ services:
       retries: 30
       start_period: 30s
 
-  # Creates the keyspace and tables unless they exist, and chooses the protection for all clients.
+  # Creates the keyspace and tables unless they exist, with the protection `skip-ahead`.
   init:
     <<: *lseq
     profiles: [serve]
     environment:
       LSEQ_STORE: &shop cassandra://cassandra-1,cassandra-2,cassandra-3/shop?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
       LSEQ_WATERMARK_DIR: "off"
-    command: ["init", "--rf=3", "--protection=skip-ahead"]
+    command: ["init", "--rf=3"]
 
   serve:
     <<: *lseq
@@ -150,7 +150,7 @@ services:
     profiles: [bench]
     environment:
       LSEQ_STORE: cassandra://cassandra-1/bench?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
-    entrypoint: ["sh", "-c", 'lseq init --rf=3 --protection=skip-ahead && exec lseq bench "$$@"', "bench"]
+    entrypoint: ["sh", "-c", 'lseq init --rf=3 && exec lseq bench "$$@"', "bench"]
     command: ["--clients=1,4", "--processes", "--duration=5s", "--html=bench.html"]
     # Passes Ctrl-C on to the benchmark.
     init: true

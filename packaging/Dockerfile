@@ -23,6 +23,5 @@ USER 65532:65532
 # such as `--http=0.0.0.0:7080` and a password, as docs/guides/containers.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
-# The server follows the protection that `lseq init` has chosen; see docs/guarantee.md. The option
-# is for upgrades: it keeps a store safe after a crash until a protection is chosen.
-CMD ["serve", "--auto-recover"]
+# On a cluster, the server starts only after `lseq init` has protected it; see docs/guarantee.md.
+CMD ["serve"]

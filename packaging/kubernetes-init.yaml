@@ -1,5 +1,6 @@
 # Creates the keyspace and tables for kubernetes.yaml, and chooses their protection, with a role that
-# may change the schema. Repeat it after an upgrade. docs/guides/containers.md has the commands.
+# may change the schema. For an upgrade, run it with the new image before you upgrade the servers.
+# docs/guides/containers.md has the commands.
 #
 # The job creates no sequences. On a mistyped or lost keyspace, they would start again and issue
 # duplicate IDs.
@@ -18,9 +19,8 @@ spec:
         - name: init
           image: lseq:0.1.9
           args:
+            # A new store gets `independent` if you set LSEQ_WATERMARK_STORE, otherwise `skip-ahead`.
             - init
-            # If you set LSEQ_WATERMARK_STORE, use --protection=independent.
-            - --protection=skip-ahead
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
           env:

@@ -36,9 +36,6 @@ spec:
           image: lseq:0.1.9
           args:
             - serve
-            # The servers follow the protection that kubernetes-init.yaml chooses. This option is
-            # for upgrades: it protects an older store until that job has run.
-            - --auto-recover
             # Keep enough IDs in memory for a database outage of this length. A restart burns them.
             - --ahead=1h
             # For Redis or PostgreSQL clients, add --redis=0.0.0.0:7379 or --postgres=0.0.0.0:7432,
