@@ -121,7 +121,7 @@ def change(deployment: Deployment, options: Namespace) -> None:
         application.note_buffers()
 
         begin("removing", application.loads)
-        deployment.lseq("init", "--watermark-store", "off", "--protection", "skip")
+        deployment.lseq("init", "--watermark-store", "off", "--protection", "skip-ahead")
         del deployment.environment["LSEQ_WATERMARK_STORE"]
         begin("second rolling restart", application.loads)
         deployment.restart_servers()

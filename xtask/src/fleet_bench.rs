@@ -116,10 +116,8 @@ fn fleets(options: &Options) -> Vec<Fleet<'_>> {
 
 impl Bench<'_> {
     fn measure(&self) -> anyhow::Result<()> {
-        let Options { lseq, watermark_store, clients, rounds, .. } = self.options;
-        let protection = if watermark_store.is_some() { "independent" } else { "skip-ahead" };
-        let init = ["init", "--rf", "3", "--protection", protection];
-        exec::capture(self.command(lseq, 0).args(init), SETUP_TIMEOUT)?;
+        let Options { lseq, clients, rounds, .. } = self.options;
+        exec::capture(self.command(lseq, 0).args(["init", "--rf", "3"]), SETUP_TIMEOUT)?;
         exec::capture(self.command(lseq, 0).args(["create", SHARED]), SETUP_TIMEOUT)?;
         // Each creation waits for the disks, so they run together.
         let create = ["create", "--timeout", "5m"];

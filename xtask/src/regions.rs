@@ -34,7 +34,7 @@ const RANGE: &str = "1099511627776";
 #[command(after_help = "\
 Requires Linux, root, nftables and the Maven backend. Each datacenter has one Cassandra node, so
 neither has a quorum during the partition, and one `lseq serve --ahead 20m` that serves 100
-IDs/s. The nodes have default settings, and the stores have `--protection skip-ahead`.")]
+IDs/s. The nodes have default settings, and the stores have the protection `skip-ahead`.")]
 pub(crate) struct Options {
     /// Duration of the partition in seconds
     #[arg(long, default_value_t = 300)]
@@ -80,7 +80,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     // The second region takes a range of the shared sequence for a keyspace of its own.
     let [_, second] = &regions;
-    second.run("shop", &["init", "--replication", "dc1=1,dc2=1", "--protection=skip-ahead"])?;
+    second.run("shop", &["init", "--replication", "dc1=1,dc2=1"])?;
     second.run("shop", &["create", "orders"])?;
     let range = second.run("shop", &["--quiet", "alloc", "orders", "--range", "--count", RANGE])?;
     let (first, last) = range.trim().split_once(' ').context("`lseq alloc` printed no range")?;
@@ -88,7 +88,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let output = second.run("shop", &["doctor", "--fail-on", "danger"])?;
     ensure!(output.contains("two-datacenters: "), "missing `two-datacenters` finding: {output}");
 
-    second.run("shop_dc2", &["init", "--replication", "dc2=1", "--protection=skip-ahead"])?;
+    second.run("shop_dc2", &["init", "--replication", "dc2=1"])?;
     second.run("shop_dc2", &["create", "orders", "--min", first, "--max", last])?;
 
     let servers = [regions[0].serve()?, regions[1].serve()?];

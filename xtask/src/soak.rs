@@ -41,7 +41,7 @@ const MIN_DURATION: Duration = Duration::from_secs(30);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Starts three nodes with Cassandra's default settings, and a store with `--protection skip-ahead`.
+Starts three nodes with Cassandra's default settings, and a store with the protection `skip-ahead`.
 Client 1 is `lseq serve`, client 2 is the library of this checkout, and the others run `lseq alloc`.
 Faults affect at most one node at a time. Each is verified, recorded and healed before the next, and
 the seed determines the schedule. `lseq check` then checks all histories together.

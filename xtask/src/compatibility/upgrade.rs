@@ -28,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(150);
 #[command(after_help = "\
 Two `lseq serve` processes issue IDs from one sequence in blocks of 10, while each of three nodes is
 drained, stopped and restarted on the new version. The nodes have default settings, and the store
-has `--protection skip-ahead`. The run fails on a duplicate ID, a skip or a failed request, or if
+has the protection `skip-ahead`. The run fails on a duplicate ID, a skip or a failed request, or if
 reservations stall. Clients do not retry. Server logs are in target/upgrade.")]
 pub(crate) struct Options {
     /// Use this `lseq` binary instead of the test build
@@ -62,7 +62,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     let upgrade = Upgrade { spec, binary, dir: paths::workspace().join("target/upgrade") };
     paths::make_empty(&upgrade.dir)?;
-    upgrade.capture(&["init", "--rf=3", "--protection=skip-ahead"])?;
+    upgrade.capture(&["init", "--rf=3"])?;
     upgrade.capture(&["create", "orders"])?;
 
     let servers = [upgrade.serve(1)?, upgrade.serve(2)?];

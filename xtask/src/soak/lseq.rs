@@ -54,13 +54,14 @@ impl Lseq {
     /// Gives a client the soak's store and this host, instead of the user's configuration.
     pub(super) fn configure(&self, command: &mut Command) {
         command.env_remove("LSEQ_STORE").env_remove("LSEQ_CONFIG");
+        // With a watermark store, `lseq init` would choose another protection.
+        command.env_remove("LSEQ_WATERMARK_STORE");
         command.env("XDG_STATE_HOME", &self.state).args(["--store", &self.store]);
     }
 
     /// Creates the store with three replicas and `skip-ahead`, and its sequences.
     pub(super) fn prepare(&self, sequences: u16) -> anyhow::Result<()> {
-        let mut init = self.command(&["init", "--rf=3", "--protection=skip-ahead"]);
-        exec::capture(&mut init, COMMAND_TIMEOUT)?;
+        exec::capture(&mut self.command(&["init", "--rf=3"]), COMMAND_TIMEOUT)?;
 
         if sequences > 0 {
             // A single command waits for the disks only once.

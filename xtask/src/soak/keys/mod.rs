@@ -19,7 +19,7 @@ use crate::{cargo, interrupt, out, paths};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Starts three nodes with durable settings, a store with `--protection skip-ahead`, and three
+Starts three nodes with durable settings, a store with the protection `skip-ahead`, and three
 `lseq serve` processes, each of which caches a tenth of the keys. Redis clients request IDs for new,
 evicted and hot keys in three phases:
 
