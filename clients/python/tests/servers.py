@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import socketserver
 import subprocess
@@ -13,6 +14,8 @@ from pathlib import Path
 
 # A timeout that only a fault can reach, however slow the machine is.
 PATIENT = 60.0
+# A header line that a scripted server replaces with the one in the request.
+NONCE = b"Lseq-Nonce: <echo>\r\n"
 
 
 class Store:
@@ -101,12 +104,24 @@ def redis_server(directory: Path) -> Iterator[str]:
                 process.kill()
 
 
+class Peer:
+    """A client's connection to a scripted server."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self.connection = connection
+        # The header line with the nonce of the latest request.
+        self.nonce = b""
+
+    def send(self, data: bytes) -> None:
+        self.connection.sendall(data.replace(NONCE, self.nonce))
+
+
 class Scripted(socketserver.ThreadingTCPServer):
-    """Calls `respond` with the socket for each request, and closes it if that returns False."""
+    """Calls `respond` for each request, and closes the connection if that returns False."""
 
     request_queue_size = 256
 
-    def __init__(self, respond: Callable[[socket.socket], bool]) -> None:
+    def __init__(self, respond: Callable[[Peer], bool]) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
         self.respond = respond
@@ -119,11 +134,13 @@ class Scripted(socketserver.ThreadingTCPServer):
 
     def finish_request(self, connection: socket.socket, address: tuple[str, int]) -> None:
         self.connections.add(connection)
+        peer = Peer(connection)
         try:
             while request := connection.recv(65536):
                 self.last_request = request
                 self.requests.append((address[1], request.partition(b"\r\n")[0]))
-                if not self.respond(connection):
+                peer.nonce = b"".join(re.findall(rb"Lseq-Nonce: \w+\r\n", request))
+                if not self.respond(peer):
                     break
         except ConnectionError:
             pass
@@ -134,9 +151,9 @@ class Scripted(socketserver.ThreadingTCPServer):
         self.server_close()
 
 
-def sends(data: bytes, *, keep_alive: bool = False) -> Callable[[socket.socket], bool]:
-    def respond(connection: socket.socket) -> bool:
-        connection.sendall(data)
+def sends(data: bytes, *, keep_alive: bool = False) -> Callable[[Peer], bool]:
+    def respond(peer: Peer) -> bool:
+        peer.send(data)
         return keep_alive
 
     return respond
@@ -146,7 +163,7 @@ def http(body: object, status: int = 200, content_type: str | None = None) -> by
     content_type = content_type or f"application/{'json' if status == 200 else 'problem+json'}"
     text = json.dumps(body)
     head = f"HTTP/1.1 {status} X\r\ncontent-type: {content_type}\r\ncontent-length: {len(text)}"
-    return f"{head}\r\n\r\n{text}".encode()
+    return f"{head}\r\n{NONCE.decode()}\r\n{text}".encode()
 
 
 def batch(*ranges: tuple[object, object, object]) -> dict[str, object]:
@@ -156,7 +173,12 @@ def batch(*ranges: tuple[object, object, object]) -> dict[str, object]:
 
 
 def state(last: int, increment: int = 1, **members: object) -> dict[str, object]:
-    definition = {"start_value": str(increment), "increment_by": str(increment), "strict": False}
+    definition = {
+        "start_value": str(increment),
+        "increment_by": str(increment),
+        "max_value": str(2**63 - 1),
+        "strict": False,
+    }
     usual = {"definition": definition, "per_key": False, "dropped": False}
     return {"last_reserved": str(last), **usual, **members}
 

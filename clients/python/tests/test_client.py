@@ -2,7 +2,6 @@ import asyncio
 import copy
 import enum
 import pickle
-import socket
 import threading
 from datetime import date, datetime
 from uuid import UUID
@@ -22,7 +21,7 @@ from lamport_seq import (
     UntrustedCertificate,
 )
 from lamport_seq.testing import FakeClient
-from servers import PATIENT, Scripted, Server, Store, batch, http, sends, tls_options
+from servers import PATIENT, Peer, Scripted, Server, Store, batch, http, sends, tls_options
 
 ONE = http(batch((7, 7, 1)))
 
@@ -174,9 +173,9 @@ def test_leaves_a_silent_server(server: Server, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_the_timeout_covers_a_response_that_trickles(clock: Clock) -> None:
-    def trickle(connection: socket.socket) -> bool:
+    def trickle(peer: Peer) -> bool:
         clock.advance(PATIENT)
-        connection.sendall(ONE[:-1])
+        peer.send(ONE[:-1])
         return True
 
     with Scripted(trickle) as server, pytest.raises(Unavailable, match="timed out"):
@@ -258,12 +257,12 @@ def test_asyncio_callers_get_distinct_ids_on_any_loop(client: Client) -> None:
 def test_a_cancelled_call_neither_blocks_the_loop_nor_leaks_its_id() -> None:
     arrived, release = threading.Event(), threading.Event()
 
-    def respond(connection: socket.socket) -> bool:
+    def respond(peer: Peer) -> bool:
         number = len(server.requests)
         if number == 1:
             arrived.set()
             release.wait(PATIENT)
-        connection.sendall(http(batch((number, number, 1))))
+        peer.send(http(batch((number, number, 1))))
         return True
 
     async def main() -> list[int]:

@@ -1,29 +1,26 @@
 """Connections behind a load balancer or proxy, which a scripted server stands in for."""
 
-import re
-import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
 import pytest
 
-from lamport_seq import Client, Unavailable
-from servers import PATIENT, Scripted, batch, http, wait_until
+from lamport_seq import Client, Stopped, Unavailable
+from servers import NONCE, PATIENT, Peer, Scripted, batch, http, sends, wait_until
 
 
-def response(number: int, header: bytes = b"X-Other: 1") -> bytes:
-    return http(batch((number, number, 1))).replace(b"\r\n", b"\r\n" + header + b"\r\n", 1)
+def response(number: int) -> bytes:
+    return http(batch((number, number, 1)))
 
 
 @pytest.mark.usefixtures("clock")
-@pytest.mark.parametrize("name", [b"Lseq-Nonce", b"X-Request-Id"], ids=["current", "older"])
-def test_a_replayed_response_yields_no_id(name: bytes) -> None:
+def test_a_replayed_response_yields_no_id() -> None:
     cache = []
 
-    def respond(connection: socket.socket) -> bool:
-        cache.append(response(7, re.search(name + rb": [\w-]+", server.last_request)[0]))
-        connection.sendall(cache[0])
+    def respond(peer: Peer) -> bool:
+        cache.append(response(7).replace(NONCE, peer.nonce))
+        peer.send(cache[0])
         return True
 
     with Scripted(respond) as server:
@@ -33,18 +30,19 @@ def test_a_replayed_response_yields_no_id(name: bytes) -> None:
 
 
 @pytest.mark.usefixtures("clock")
-def test_an_older_server_works_behind_a_proxy_that_replaces_request_ids() -> None:
-    numbers = iter([1, 2])
+def test_a_response_without_the_nonce_yields_no_id() -> None:
+    with (
+        Scripted(sends(response(7).replace(NONCE, b""))) as server,
+        pytest.raises(Unavailable, match="lacks the `Lseq-Nonce` header"),
+    ):
+        Client(server.url, timeout=PATIENT).sequence("orders").next_id()
 
-    def respond(connection: socket.socket) -> bool:
-        connection.sendall(response(next(numbers, 1), b"X-Request-Id: " + b"f" * 32))
-        return True
 
-    with Scripted(respond) as server:
-        orders = Client(server.url, timeout=PATIENT).sequence("orders")
-        assert [orders.next_id(), orders.next_id()] == [1, 2]
-        with pytest.raises(Unavailable, match="earlier request"):
-            orders.next_id()
+@pytest.mark.usefixtures("clock")
+def test_a_stop_without_the_nonce_is_final() -> None:
+    stop = http({"kind": "stopped", "detail": "no"}, 500).replace(NONCE, b"")
+    with Scripted(sends(stop)) as server, pytest.raises(Stopped):
+        Client(server.url, timeout=PATIENT).sequence("orders").next_id()
 
 
 @pytest.mark.parametrize(("silent", "expected"), [(2, 3), (3, 2)], ids=["hung", "slow"])
@@ -56,17 +54,17 @@ def test_a_silent_connection_costs_no_call(
     monkeypatch.setattr("lamport_seq._connection._half", lambda deadline: next(halves, deadline))
     repeated = threading.Event()
 
-    def respond(connection: socket.socket) -> bool:
-        number = 2 if connection in first else 3 if first else 1
+    def respond(peer: Peer) -> bool:
+        number = 2 if peer in first else 3 if first else 1
         if number == 1:
-            first.append(connection)
+            first.append(peer)
         if number == 3:
             repeated.set()
         if number != silent and (number == 1 or repeated.wait(PATIENT)):
-            connection.sendall(response(number))
+            peer.send(response(number))
         return True
 
-    first: list[socket.socket] = []
+    first: list[Peer] = []
     with Scripted(respond) as server, Client(server.url, timeout=PATIENT) as client:
         orders = client.sequence("orders")
         assert [orders.next_id(), orders.next_id()] == [1, expected]
@@ -76,9 +74,9 @@ def test_a_silent_connection_costs_no_call(
 def test_connections_are_bounded_and_the_surplus_closes() -> None:
     numbers, resume = count(), threading.Event()
 
-    def respond(connection: socket.socket) -> bool:
+    def respond(peer: Peer) -> bool:
         resume.wait(PATIENT)
-        connection.sendall(response(next(numbers)))
+        peer.send(response(next(numbers)))
         return True
 
     with (

@@ -3,7 +3,6 @@ import ctypes
 import json
 import os
 import signal
-import socket
 import threading
 import traceback
 from collections.abc import Callable
@@ -11,7 +10,7 @@ from collections.abc import Callable
 import pytest
 
 from lamport_seq import Client
-from servers import PATIENT, Scripted, batch, http, sends, wait_for_refills
+from servers import PATIENT, Peer, Scripted, batch, http, sends, wait_for_refills
 
 pytestmark = pytest.mark.usefixtures("clock")
 
@@ -66,12 +65,12 @@ def test_a_fork_during_a_refill_inherits_no_lock() -> None:
     arrived, release = threading.Event(), threading.Event()
     responses = iter([(1, 1, 1), (2, 11, 1), (12, 21, 1), (22, 22, 1)])
 
-    def respond(connection: socket.socket) -> bool:
+    def respond(peer: Peer) -> bool:
         ids = next(responses)
         if ids[0] == 12:
             arrived.set()
             release.wait(PATIENT)
-        return sends(http(batch(ids)), keep_alive=True)(connection)
+        return sends(http(batch(ids)), keep_alive=True)(peer)
 
     with Scripted(respond) as server, Client(server.url, timeout=PATIENT) as client:
         orders = client.sequence("orders", buffered=True)

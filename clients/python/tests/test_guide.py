@@ -1,9 +1,7 @@
-"""Every example in docs/guides/python.md stores a row, as does code from the released recipes."""
+"""Every example in docs/guides/python.md stores a row."""
 
 import os
 import re
-import shutil
-import socket
 import sqlite3
 import subprocess
 import sys
@@ -14,8 +12,8 @@ from pathlib import Path
 import pytest
 import redis
 
-from guide import PAGE, TESTS, blocks, build_application
-from servers import Scripted, Store, batch, http, redis_server, sends, state
+from guide import PAGE, blocks, build_application
+from servers import Peer, Scripted, Store, batch, http, redis_server, sends, state
 
 RENAME = """
 from django.db import migrations
@@ -102,7 +100,7 @@ def test_django(application: Application) -> None:
 
 
 def test_the_django_check_during_an_outage(application: Application) -> None:
-    def respond(peer: socket.socket) -> bool:
+    def respond(peer: Peer) -> bool:
         if server.last_request.startswith(b"POST"):
             return sends(http(batch((9000, 9000, 1))))(peer)
         # Behind a load balancer, only every third request reaches the replica that knows more.
@@ -184,19 +182,6 @@ def test_django_tests_need_no_server(application: Application) -> None:
         settings.write('DATABASES["default"]["TEST"] = {"NAME": "scratch.db"}\n')
         settings.write('LSEQ["CA_FILE"] = "only-in-production.pem"\n')
     assert "Ran 3 tests" in application.python("manage.py", "test", "shop.suite")
-
-
-def test_the_released_django_recipes(application: Application) -> None:
-    shutil.rmtree(application.directory)
-    shutil.copytree(TESTS / "released", application.directory)
-    application.python("use_django.py")
-    orders = application.rows("SELECT id, item FROM shop_order")
-    assert orders == [(5001, "chair"), (5002, "desk"), (5003, "desk")]
-    invoices = application.rows("SELECT tenant_id, number FROM shop_invoice")
-    assert invoices == [(1, 1), (1, 2), (2, 1)]
-    assert application.redis_keys() == [b":1:orders"]
-    application.server.kill()
-    assert "Ran 4 tests" in application.python("-m", "django", "test", "shop.suite")
 
 
 def test_cqlengine(application: Application) -> None:

@@ -1,13 +1,12 @@
 """Calls while the servers run, but one of their databases is down."""
 
 import re
-import socket
 
 import pytest
 
 from conftest import Clock
 from lamport_seq import Client, Unavailable
-from servers import PATIENT, Scripted, http, sends, state
+from servers import PATIENT, Peer, Scripted, http, sends, state
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
 
@@ -56,7 +55,7 @@ def test_a_server_learns_the_timeout_and_can_name_its_wait() -> None:
     waiting = http({"kind": "unavailable", "detail": "waiting for the cluster's disks"}, 503)
     requests = []
 
-    def respond(peer: socket.socket) -> bool:
+    def respond(peer: Peer) -> bool:
         requests.append(server.last_request)
         return sends(waiting)(peer)
 

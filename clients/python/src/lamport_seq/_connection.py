@@ -17,12 +17,10 @@ from secrets import token_hex
 from time import monotonic
 from urllib.parse import urlsplit
 
-from ._protocol import Response, echoed_nonces, nonce_headers, parse_response, timeout_header
+from ._protocol import Response, check_nonce, nonce_header, parse_response, timeout_header
 
 # The most idle connections to one address. The rest of a burst's connections are closed.
 _MAX_IDLE = 8
-# How many responses without a nonce are remembered, to recognize them if they are replayed.
-_REMEMBERED = 256
 # The time in seconds to wait for one of two connections before turning to the other.
 _SLICE = 0.005
 
@@ -110,7 +108,7 @@ class _Exchange:
 
     def send(self, head: str, deadline: float) -> None:
         seconds = _remaining(deadline)
-        headers = nonce_headers(self.nonce) + timeout_header(seconds)
+        headers = nonce_header(self.nonce) + timeout_header(seconds)
         self._connection.settimeout(seconds)
         self._connection.sendall(f"{head}{headers}\r\n".encode())
 
@@ -139,7 +137,6 @@ class Pool:
         self.server = server
         self._is_only = is_only
         self._idle: deque[socket.socket] = deque()
-        self._unverified: deque[int] = deque(maxlen=_REMEMBERED)
         weakref.finalize(self, _close_surplus, self._idle, 0)
 
     def request(self, method: str, path: str, deadline: float) -> Response:
@@ -152,13 +149,13 @@ class Pool:
         ):
             reused.send(head, deadline)
             if not self._is_only:
-                return self._finish(reused, head, deadline)
+                return self._finish(reused, deadline)
             with suppress(TimeoutError):
-                return self._finish(reused, head, _half(deadline))
+                return self._finish(reused, _half(deadline))
             return self._race(reused, head, deadline)
         with closing(_Exchange(self.server.connect(deadline))) as exchange:
             exchange.send(head, deadline)
-            return self._finish(exchange, head, deadline)
+            return self._finish(exchange, deadline)
 
     def close(self) -> None:
         """Closes the idle connections."""
@@ -179,25 +176,15 @@ class Pool:
             while monotonic() < deadline:
                 for exchange in (slow, repeated):
                     with suppress(TimeoutError):
-                        return self._finish(exchange, head, min(deadline, monotonic() + _SLICE))
-        return self._finish(slow, head, deadline)
+                        return self._finish(exchange, min(deadline, monotonic() + _SLICE))
+        return self._finish(slow, deadline)
 
-    def _finish(self, exchange: _Exchange, head: str, deadline: float) -> Response:
+    def _finish(self, exchange: _Exchange, deadline: float) -> Response:
         response = exchange.receive(deadline)
-        if self._is_replayed(response, head, exchange.nonce):
-            raise ValueError("it belongs to an earlier request; turn off caching in the proxy")
+        check_nonce(response, exchange.nonce)
         self._idle.append(exchange.release())
         _close_surplus(self._idle, _MAX_IDLE)
         return response
-
-    def _is_replayed(self, response: Response, head: str, nonce: str) -> bool:
-        if nonces := echoed_nonces(response):
-            return nonces != {nonce}
-        if response.request_id is None or response.status != 200 or head.startswith("GET"):
-            return False
-        # The server is an older one, and a proxy has replaced the request ID.
-        self._unverified.append(fingerprint := hash((head, response.request_id, response.body)))
-        return self._unverified.copy().count(fingerprint) > 1
 
 
 def _close_surplus(connections: deque[socket.socket], limit: int) -> None:

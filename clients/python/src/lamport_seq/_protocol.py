@@ -36,7 +36,6 @@ _ERRORS: dict[int, type[IdError]] = {
 }
 # Every error of a server has one of these kinds. A proxy's own error has none.
 _KINDS = ("exhausted", "invalid", "not_found", "refused", "stopped", "unauthorized", "unavailable")
-_OWN_REQUEST_ID = re.compile(r"lseq-([0-9a-f]{32})")
 
 
 @dataclass(frozen=True)
@@ -81,7 +80,6 @@ class Response:
     content_type: str
     body: bytes
     nonce: str | None
-    request_id: str | None
 
 
 def spell(key: Key) -> str:
@@ -109,12 +107,9 @@ def target(name: str, count: int | None, key: str | None) -> str:
     return text
 
 
-def nonce_headers(nonce: str) -> str:
-    """Returns the headers that tie a response to its request. `nonce` has 32 hexadecimal digits.
-
-    Older servers echo only the request ID, which a proxy may replace.
-    """
-    return f"Lseq-Nonce: {nonce}\r\nX-Request-Id: lseq-{nonce}\r\n"
+def nonce_header(nonce: str) -> str:
+    """Returns the header that ties a response to its request."""
+    return f"Lseq-Nonce: {nonce}\r\n"
 
 
 def timeout_header(seconds: float) -> str:
@@ -122,11 +117,17 @@ def timeout_header(seconds: float) -> str:
     return f"Lseq-Timeout-Ms: {int(seconds * 1000)}\r\n"
 
 
-def echoed_nonces(response: Response) -> set[str]:
-    """Returns the nonces that a response names. Any but the request's own shows a replay."""
-    if response.nonce is not None:
-        return {nonce.strip() for nonce in response.nonce.split(",")}
-    return set(_OWN_REQUEST_ID.findall(response.request_id or ""))
+def check_nonce(response: Response, nonce: str) -> None:
+    """Raises ValueError if a cache may have kept the response, whose IDs would be in use."""
+    if response.nonce is None:
+        # An error has no IDs. Rejecting it would hide a proxy's status or a stopped sequence.
+        if response.status == 200:
+            raise ValueError(
+                "it lacks the `Lseq-Nonce` header, so it may come from a cache; "
+                "make the proxy pass on that header, or upgrade `lseq serve`"
+            )
+    elif {echo.strip() for echo in response.nonce.split(",")} != {nonce}:
+        raise ValueError("it belongs to an earlier request; turn off caching in the proxy")
 
 
 def parse_response(data: bytes) -> Response | None:
@@ -155,8 +156,7 @@ def parse_response(data: bytes) -> Response | None:
     if len(body) < int(length):
         return None
     content_type = headers.get("content-type", "").partition(";")[0]
-    nonce, request_id = headers.get("lseq-nonce"), headers.get("x-request-id")
-    return Response(int(status[1]), content_type, body, nonce, request_id)
+    return Response(int(status[1]), content_type, body, headers.get("lseq-nonce"))
 
 
 def parse_batch(response: Response, count: int) -> Batch:
@@ -183,15 +183,15 @@ def parse_state(response: Response, stored: int | None = None) -> State:
             "definition": {
                 "start_value": start,
                 "increment_by": step,
+                "max_value": max_value,
                 "strict": bool(strict),
-                **bounds,
             },
             "per_key": bool(per_key),
             "dropped": bool(dropped),
             **others,
         }:
             numbers = _integer(last), _integer(start), _integer(step)
-            maximum = _integer(bounds.get("max_value", str(2**63 - 1)))
+            maximum = _integer(max_value)
             state = State(*numbers, strict, per_key, dropped, others.get("stale") is True, maximum)
             if state.stale and stored is not None and not state.covers(stored):
                 raise Unavailable(

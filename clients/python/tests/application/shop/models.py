@@ -28,7 +28,7 @@ class Offer(Product):
 
 @lseq_id("orders")
 class Legacy(models.Model):
-    """The key that the released recipe left behind, which the database does not generate."""
+    """A key that the database does not generate."""
 
     id = models.BigIntegerField(primary_key=True, editable=False)
 

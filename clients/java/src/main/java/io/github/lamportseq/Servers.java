@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 
@@ -40,7 +41,6 @@ final class Servers {
     private final List<Pool> pools;
     private final String commonHeaders;
     private final Duration share;
-    private final Replays replays = new Replays();
 
     /** The index of the server to try first. It starts at random, to spread clients evenly. */
     private volatile int preferred;
@@ -60,11 +60,8 @@ final class Servers {
     Allocation allocate(String name, String key, long count, Deadline deadline) {
         String path = "/v1/sequences/" + encode(name) + "/ids?format=ranges&count=" + count
                 + (key == null ? "" : "&key=" + encode(key));
-        return call("POST", path, "issued an ID of `" + name + "`", deadline, response -> {
-            Allocation allocation = Allocation.parse(response.body(), count);
-            replays.rejectRepetition(response, name, key, allocation.first());
-            return allocation;
-        });
+        return call("POST", path, "issued an ID of `" + name + "`", deadline,
+                response -> Allocation.parse(response.body(), count));
     }
 
     /** Returns the last reserved ID from the first server that can check {@code storedIds}. */
@@ -154,10 +151,10 @@ final class Servers {
     /** Returns a successful response to this very request. */
     private Response request(Pool pool, String method, String path, Deadline deadline)
             throws IOException, InterruptedException {
-        String nonce = Replays.nonce();
-        String headers = commonHeaders + Replays.headers(nonce);
+        String nonce = UUID.randomUUID().toString().replace("-", "");
+        String headers = commonHeaders + "Lseq-Nonce: " + nonce + "\r\n";
         Response response = pool.send(method, path, headers, deadline);
-        Replays.rejectWrongEcho(response, nonce);
+        checkNonce(response, nonce);
         int status = response.status();
         if (status == 200) {
             return response;
@@ -180,8 +177,21 @@ final class Servers {
                 default -> throw new Outage(detail);
             };
         }
-        throw new ProtocolException(
-                "HTTP status " + status + " from a proxy, another program or an outdated server");
+        throw new ProtocolException("HTTP status " + status + " from a proxy or another program");
+    }
+
+    /** Rejects a response that a cache may have kept, because its IDs would already be in use. */
+    private static void checkNonce(Response response, String nonce) throws ProtocolException {
+        String echo = response.header("lseq-nonce");
+        if (echo.isEmpty()) {
+            // An error has no IDs. Rejecting it would hide a proxy's status or a stopped sequence.
+            Response.require(response.status() != 200, "it lacks the `Lseq-Nonce` header, so it"
+                    + " may come from a cache; make the proxy pass on that header, or upgrade"
+                    + " `lseq serve`");
+        } else {
+            Response.require(echo.equals(nonce),
+                    "it answers an earlier request; turn off caching in the proxy");
+        }
     }
 
     private static String describe(Map<Pool, IOException> failures) {

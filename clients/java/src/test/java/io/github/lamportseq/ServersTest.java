@@ -2,6 +2,7 @@ package io.github.lamportseq;
 
 import static io.github.lamportseq.AllocationTest.body;
 import static io.github.lamportseq.AllocationTest.range;
+import static io.github.lamportseq.StubServer.NONCE;
 import static io.github.lamportseq.StubServer.STALL;
 import static io.github.lamportseq.StubServer.response;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -71,10 +72,9 @@ class ServersTest {
     void responsesThatAProxyHasRewrittenAreAccepted() throws IOException {
         String body = body(range(7, 7, 1));
         List<String> responses = List.of(
-                with(GOOD, "X-Request-Id: " + "0".repeat(32)),
                 "HTTP/1.1 100 Continue\r\n\r\n" + GOOD,
-                "HTTP/1.0 200 OK\r\n\r\n" + body,
-                "HTTP/1.1 200\r\ntransfer-encoding: chunked\r\n\r\n1;a=b\r\n \r\n"
+                "HTTP/1.0 200 OK\r\n" + NONCE + "\r\n" + body,
+                "HTTP/1.1 200\r\n" + NONCE + "transfer-encoding: chunked\r\n\r\n1;a=b\r\n \r\n"
                         + Integer.toHexString(body.length()) + "\r\n" + body + "\r\n0\r\n\r\n");
         for (String response : responses) {
             try (var server = new StubServer(() -> response);
@@ -85,14 +85,20 @@ class ServersTest {
     }
 
     @Test
-    void aRepeatedResponseWithoutAnyEchoYieldsNoSecondId() throws IOException {
-        var responses = List.of(GOOD, BAD, GOOD, BAD, response(200, JSON, body(range(14, 14, 1))))
-                .iterator();
-        try (var server = new StubServer(responses::next);
+    void aResponseWithoutTheNonceYieldsNoId() throws IOException {
+        try (var server = new StubServer(() -> GOOD.replace(NONCE, ""));
+                var ids = IdClient.builder(server.url()).timeout(Duration.ofSeconds(2)).build()) {
+            var thrown = assertThrows(IdException.Unavailable.class, ids.sequence("a")::nextId);
+            assertTrue(thrown.getMessage().contains("lacks the `Lseq-Nonce`"), thrown.getMessage());
+        }
+    }
+
+    @Test
+    void aStopWithoutTheNonceIsFinal() throws IOException {
+        String stop = response(500, PROBLEM, "{\"kind\":\"stopped\",\"detail\":\"no\"}");
+        try (var server = new StubServer(List.of(stop.replace(NONCE, ""), GOOD).iterator()::next);
                 var ids = IdClient.builder(server.url()).timeout(PATIENT).build()) {
-            assertEquals(7, ids.sequence("orders").nextId());
-            assertEquals(13, ids.sequence("orders").nextId());
-            assertEquals(14, ids.sequence("orders").nextId());
+            assertThrows(IdException.Stopped.class, ids.sequence("orders")::nextId);
         }
     }
 
@@ -110,7 +116,7 @@ class ServersTest {
                 TRUNCATED,
                 ":13\r\n",
                 BAD.replaceFirst("Length: \\d+", "Length: many"),
-                "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+                "HTTP/1.1 200 OK\r\n" + NONCE + "Transfer-Encoding: chunked\r\n\r\n"
                         + Integer.toHexString(BAD_BODY.length()) + "\r\n" + BAD_BODY + "\r\n",
                 response(200, JSON, "13"),
                 response(200, JSON, BAD_BODY + " ".repeat(1 << 20)),
@@ -124,7 +130,8 @@ class ServersTest {
                 response(503, PROBLEM, "{\"kind\":\"unavailable\",\"detail\":\"disk full\"}"),
                 with(BAD, "Content-Length: 1"),
                 with(BAD, "Lseq-Nonce: earlier"),
-                with(BAD, "X-Request-Id: lseq-" + "0".repeat(32))));
+                BAD.replace(NONCE, "Lseq-Nonce: earlier\r\n"),
+                BAD.replace(NONCE, "")));
         for (int length = 0; length < BAD.length(); length += 17) {
             responses.add(BAD.substring(0, length));
         }

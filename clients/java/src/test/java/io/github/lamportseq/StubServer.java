@@ -17,6 +17,9 @@ final class StubServer implements AutoCloseable {
     /** Ends a response after which the connection stays open and silent. */
     static final String STALL = "<stall>";
 
+    /** A header line that is replaced with the one in the request. */
+    static final String NONCE = "Lseq-Nonce: <echo>\r\n";
+
     private final ServerSocket listener =
             new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
     private final List<Socket> connections = new CopyOnWriteArrayList<>();
@@ -39,8 +42,8 @@ final class StubServer implements AutoCloseable {
     }
 
     static String response(int status, String type, String body) {
-        return "HTTP/1.1 " + status + " X\r\nConnection: close\r\nContent-Type: " + type
-                + "\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
+        return "HTTP/1.1 " + status + " X\r\n" + NONCE + "Connection: close\r\nContent-Type: "
+                + type + "\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
     }
 
     int port() {
@@ -54,12 +57,16 @@ final class StubServer implements AutoCloseable {
     private void answer(Socket connection, Supplier<String> responses) throws IOException {
         connections.add(connection);
         var request = new BufferedReader(new InputStreamReader(connection.getInputStream(), UTF_8));
+        String nonce = "";
         String line;
         do {
             line = request.readLine();
             received.add(line);
+            if (line != null && line.startsWith("Lseq-Nonce:")) {
+                nonce = line + "\r\n";
+            }
         } while (line != null && !line.isEmpty());
-        String response = responses.get();
+        String response = responses.get().replace(NONCE, nonce);
         connection.getOutputStream().write(response.replace(STALL, "").getBytes(UTF_8));
         if (!response.endsWith(STALL)) {
             connection.close();

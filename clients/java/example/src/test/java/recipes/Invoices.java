@@ -1,5 +1,0 @@
-package recipes;
-
-import org.springframework.data.jpa.repository.JpaRepository;
-
-interface Invoices extends JpaRepository<Invoice, Long> {}

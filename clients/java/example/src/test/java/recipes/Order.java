@@ -1,7 +1,0 @@
-package recipes;
-
-import org.springframework.data.annotation.Id;
-import org.springframework.data.cassandra.core.mapping.Table;
-
-@Table("orders")
-record Order(@Id Long id, String item) {}
