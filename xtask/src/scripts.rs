@@ -26,7 +26,7 @@ pub(crate) enum Check {
     WagtailGuide(Arguments),
     /// Migrate a Spring Boot application with the manual's commands (LSEQ)
     SpringGuide(Arguments),
-    /// Check the Rust API against the last release; requires cargo-semver-checks
+    /// Check that the version allows the changes to the Rust API; requires cargo-semver-checks
     Semver(Arguments),
     /// Run a fuzz target (TARGET); requires a nightly compiler and cargo-fuzz
     Fuzz(Arguments),
@@ -96,10 +96,11 @@ impl Bench {
     }
 }
 
+/// Checks the public crates. The version in `Cargo.toml` determines which changes are allowed, so a
+/// breaking change fails until that version announces it, as 0.2.0 does after 0.1.9.
 fn semver() -> Command {
     let mut command = cargo::command(&["semver-checks", "--baseline-rev", LAST_COMMIT]);
-    command.args(["--release-type=minor", "--all-features"]);
-    command.args(["--workspace", "--exclude=lamport-seq-cli"]);
+    command.args(["--all-features", "--package=lamport-seq", "--package=lamport-seq-migrate"]);
     command
 }
 
