@@ -19,7 +19,7 @@ spec:
         - name: init
           image: lseq:0.1.9
           args:
-            # A new store gets `independent` if you set LSEQ_WATERMARK_STORE, otherwise `skip-ahead`.
+            # A new store gets `independent` with LSEQ_WATERMARK_STORE, otherwise `skip-ahead`.
             - init
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
