@@ -1,6 +1,6 @@
 //! Runs child processes with timeouts.
 
-use std::io::Read as _;
+use std::io::read_to_string;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread::sleep;
@@ -93,21 +93,29 @@ pub(crate) fn run(command: &mut Command, timeout: Duration) -> anyhow::Result<()
     Ok(())
 }
 
-/// Runs a command and returns its stdout followed by its stderr. The output is read after the
-/// command exits, so it must fit in a pipe buffer.
-pub(crate) fn capture(command: &mut Command, timeout: Duration) -> anyhow::Result<String> {
-    let line = display(command);
+/// The result of a command that has exited.
+pub(crate) struct Output {
+    pub(crate) status: ExitStatus,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
+}
+
+/// Runs a command, which may fail. The output is read after the command exits, so it must fit in a
+/// pipe buffer.
+pub(crate) fn output(command: &mut Command, timeout: Duration) -> anyhow::Result<Output> {
     let mut group = Group::spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
     let status = group.wait(timeout)?;
-    let mut text = String::new();
-    if let Some(mut stdout) = group.child().stdout.take() {
-        stdout.read_to_string(&mut text)?;
-    }
-    if let Some(mut stderr) = group.child().stderr.take() {
-        stderr.read_to_string(&mut text)?;
-    }
+    let stdout = read_to_string(group.child().stdout.take().context("no stdout")?)?;
+    let stderr = read_to_string(group.child().stderr.take().context("no stderr")?)?;
+    Ok(Output { status, stdout, stderr })
+}
+
+/// Like [`output`], but fails unless the command succeeds. Returns stdout followed by stderr.
+pub(crate) fn capture(command: &mut Command, timeout: Duration) -> anyhow::Result<String> {
+    let Output { status, stdout, stderr } = output(command, timeout)?;
+    let text = stdout + &stderr;
     if !status.success() {
-        bail!("`{line}` failed with {status}: {}", text.trim());
+        bail!("`{}` failed with {status}: {}", display(command), text.trim());
     }
     Ok(text)
 }

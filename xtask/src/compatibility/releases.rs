@@ -1,6 +1,8 @@
 //! `cargo xtask check releases`: builds each earlier release, and continues what it has stored.
 
+mod host;
 mod scenario;
+mod unprotected;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -8,6 +10,7 @@ use std::{fmt, fs};
 
 use anyhow::Context as _;
 
+use self::host::{Host, Programs};
 use self::scenario::Scenario;
 use crate::cluster::{BackendOptions, ClusterSpec, Guard};
 use crate::tools::{self, Tool};
@@ -16,7 +19,7 @@ use crate::{cargo, exec, interrupt, paths};
 /// The commits of the releases 0.1.0, 0.1.1 and so on.
 const COMMITS: &[&str] = &[
     "2076d05", "ee61f33", "4e7dc60d", "cfbf7b04", "5983d948", "11581910", "1a50b7ff", "411c854b",
-    "02feff46",
+    "02feff46", "cc780cf1",
 ];
 
 /// The commit of the last release.
@@ -25,11 +28,15 @@ pub(crate) const LAST_COMMIT: &str = COMMITS[COMMITS.len() - 1];
 #[derive(clap::Args)]
 #[command(after_help = "\
 Needs the whole Git history. Keeps each release's lseq in target/releases, and starts one node with
-durable settings, which allow per-key sequences.")]
+durable settings, which allow per-key sequences. For 0.1.9, it then starts one with default
+settings, and migrates stores that have no protection.")]
 pub(crate) struct Options {
     /// The releases to test, such as 0.1.8 [default: all]
     #[arg(value_name = "VERSION", value_parser = Release::parse)]
     releases: Vec<Release>,
+    /// Test this `lseq` binary instead of the test build
+    #[arg(long, value_name = "FILE", env = "LSEQ_TEST_BINARY", value_parser = paths::existing_file)]
+    binary: Option<PathBuf>,
     #[command(flatten)]
     cluster: BackendOptions,
 }
@@ -85,30 +92,43 @@ fn directory() -> PathBuf {
     paths::workspace().join("target").join("releases")
 }
 
+/// Returns the URL of a keyspace that does not exist yet.
+fn new_store(spec: &ClusterSpec) -> String {
+    format!("cassandra://{}/release_{:08x}", spec.contact_points(), fastrand::u32(..))
+}
+
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     tools::require(&[Tool::Sqlite3])?;
-    cargo::build_tests()?;
+    let new = match &options.binary {
+        Some(binary) => binary.clone(),
+        None => cargo::build_tests().map(|()| cargo::tested_lseq())?,
+    };
 
     let keep_running = false;
     let mut cluster = Guard::new(&options.cluster, keep_running)?;
-    let spec = ClusterSpec { nodes: 1, ..cluster.plain };
-    cluster.up(&spec)?;
+    let durable = ClusterSpec { nodes: 1, ..cluster.plain };
+    cluster.up(&durable)?;
 
     let mut releases = options.releases.clone();
     if releases.is_empty() {
         releases.extend(Release::all());
     }
     super::test_each(&releases, |release| {
-        let old = release.build()?;
-        let keyspace = format!("release_{:08x}", fastrand::u32(..));
-        let cassandra = format!("cassandra://{}/{keyspace}", spec.contact_points());
-
-        let stores = ["sqlite:ids.db", &cassandra];
-        for store in stores {
-            let scenario = Scenario::new(release, &old, store, directory().join("work"))?;
-            scenario.run().with_context(|| format!("on {store}"))?;
+        let programs = Programs { old: &release.build()?, new: &new };
+        let stores = ["sqlite:ids.db".to_owned(), new_store(&durable)];
+        for store in &stores {
+            let host = Host::new(programs, store, &directory().join("work"))?;
+            Scenario { release, host }.run().with_context(|| format!("on {store}"))?;
         }
         Ok(stores.len())
-    })
+    })?;
+
+    if releases.contains(&unprotected::RELEASE) {
+        let stock = ClusterSpec { stock: true, ..durable };
+        cluster.up(&stock)?;
+        let programs = Programs { old: &unprotected::RELEASE.build()?, new: &new };
+        unprotected::run(programs, &stock)?;
+    }
+    Ok(())
 }

@@ -1,151 +1,167 @@
 //! An earlier release writes each kind of data that it knows, and the current one continues it.
 
-use std::env;
-use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::thread;
 
 use anyhow::{Context as _, ensure};
 
 use super::Release;
-use crate::{cargo, exec, paths};
-
-const TIMEOUT: Duration = Duration::from_secs(300);
+use super::host::{Host, Lseq, TIMEOUT};
+use crate::exec;
 
 const FIRST_WITH_LEASES: Release = Release(1);
 const FIRST_WITH_KEYS: Release = Release(2);
+const FIRST_WITH_HEADROOM: Release = Release(2);
 const FIRST_WITH_BACKUPS: Release = Release(4);
 const FIRST_WITH_PROTECTIONS: Release = Release(5);
+const FIRST_WITH_SKIP_AHEAD: Release = Release(7);
+/// The oldest release that may run beside the current one.
+const FIRST_SIDE_BY_SIDE: Release = Release(9);
 
-/// One store, and a host on which both releases use it.
-pub(super) struct Scenario<'a> {
-    release: Release,
-    old: &'a Path,
-    new: PathBuf,
-    store: &'a str,
-    /// The working directory and the home directory of all commands.
-    home: PathBuf,
+const NEXT_ORDER: &str = "alloc orders --history web.jsonl";
+const NEXT_FALLING: &str = "alloc falling";
+const NEXT_TICKET: &str = "alloc tickets --key acme";
+const NEXT_TOKEN: &str = "lease run job -- printenv LSEQ_FENCING_TOKEN";
+
+/// The number of reservations that each release makes while the other one competes with it.
+const CONCURRENT_RESERVATIONS: usize = 100;
+
+/// One store, which the earlier release creates.
+pub(super) struct Scenario {
+    pub(super) release: Release,
+    pub(super) host: Host,
 }
 
-impl<'a> Scenario<'a> {
-    pub(super) fn new(
-        release: Release,
-        old: &'a Path,
-        store: &'a str,
-        home: PathBuf,
-    ) -> anyhow::Result<Self> {
-        paths::make_empty(&home)?;
-        Ok(Self { release, old, new: cargo::tested_lseq(), store, home })
-    }
-
+impl Scenario {
     pub(super) fn run(&self) -> anyhow::Result<()> {
-        let init = match self.store {
-            sqlite if sqlite.starts_with("sqlite:") => "init",
-            _ if self.release < FIRST_WITH_PROTECTIONS => "init --rf 1",
-            // Releases before 0.1.7 know `skip-ahead` only by this name.
-            _ => "init --rf 1 --protection skip",
-        };
-        self.lseq(self.old, init)?;
+        let Host { old, new, .. } = &self.host;
 
-        self.check_sequences()?;
-        self.check_plan()?;
-        if self.release >= FIRST_WITH_LEASES {
-            self.check_lease()?;
+        self.create_store()?;
+        self.create_sequences()?;
+        self.begin_migration()?;
+        let has_leases = self.release >= FIRST_WITH_LEASES;
+        let token = has_leases.then(|| old.number(NEXT_TOKEN)).transpose()?;
+        if self.release >= FIRST_WITH_BACKUPS {
+            old.run("backup ids.jsonl")?;
         }
-        if self.release >= FIRST_WITH_KEYS {
-            self.lseq(self.old, "create tickets --per-key")?;
-            self.take_turns("alloc tickets --key acme", [1, 2, 3])?;
+
+        if self.host.is_cluster && self.release < FIRST_WITH_PROTECTIONS {
+            new.protect_as_suggested("skip-ahead")?;
+        }
+
+        self.continue_sequences()?;
+        self.finish_migration()?;
+        if let Some(token) = token {
+            new.expect_above(NEXT_TOKEN, token)?;
         }
         if self.release >= FIRST_WITH_BACKUPS {
-            self.check_backup()?;
+            self.restore_backup()?;
+        }
+
+        if self.release >= FIRST_SIDE_BY_SIDE {
+            self.take_turns(NEXT_ORDER, [102, 103])?;
+            self.take_turns(NEXT_FALLING, [-21, -31])?;
+            self.take_turns(NEXT_TICKET, [3, 4])?;
+            self.compete(NEXT_TICKET, 4)?;
+            self.compete("alloc orders", 103)?;
+        }
+        new.run("check web.jsonl").map(drop)
+    }
+
+    fn create_store(&self) -> anyhow::Result<()> {
+        let init = match self.release {
+            _ if !self.host.is_cluster => "init",
+            release if release < FIRST_WITH_PROTECTIONS => "init --rf 1",
+            release if release < FIRST_WITH_SKIP_AHEAD => "init --rf 1 --protection skip",
+            _ => "init --rf 1 --protection skip-ahead",
+        };
+        self.host.old.run(init).map(drop)
+    }
+
+    fn create_sequences(&self) -> anyhow::Result<()> {
+        let old = &self.host.old;
+        old.run("create orders --start 100")?;
+        old.expect(NEXT_ORDER, 100)?;
+
+        old.run("create falling --increment=-10 --strict")?;
+        old.expect(NEXT_FALLING, -1)?;
+
+        old.run("create pins --start 2 --max 2")?;
+        old.expect("alloc pins", 2)?;
+
+        old.run("create former")?;
+        old.run("drop former --yes")?;
+
+        if self.release >= FIRST_WITH_KEYS {
+            old.run("create tickets --per-key")?;
+            old.expect(NEXT_TICKET, 1)?;
         }
         Ok(())
     }
 
-    fn check_sequences(&self) -> anyhow::Result<()> {
-        self.lseq(self.old, "create orders --start 100")?;
-        self.take_turns("alloc orders --history web.jsonl", [100, 101, 102])?;
-        self.lseq(&self.new, "check web.jsonl")?;
-
-        self.lseq(self.old, "create falling --increment=-10 --strict")?;
-        self.take_turns("alloc falling", [-1, -11, -21])?;
-
-        self.lseq(self.old, "create pins --start 2 --max 2")?;
-        self.expect(self.old, "alloc pins", 2)?;
-        self.expect_refusal("alloc pins", "exhausted")?;
-
-        self.lseq(self.old, "create former")?;
-        self.lseq(self.old, "drop former --yes")?;
-        self.expect_refusal("alloc former", "dropped")
+    fn continue_sequences(&self) -> anyhow::Result<()> {
+        let new = &self.host.new;
+        new.expect(NEXT_ORDER, 101)?;
+        new.expect(NEXT_FALLING, -11)?;
+        new.expect_refusal("alloc pins", "exhausted")?;
+        new.expect_refusal("alloc former", "dropped")?;
+        if self.release >= FIRST_WITH_KEYS {
+            new.expect(NEXT_TICKET, 2)?;
+        }
+        Ok(())
     }
 
-    /// The earlier release begins a migration, and the current one finishes it.
-    fn check_plan(&self) -> anyhow::Result<()> {
+    fn begin_migration(&self) -> anyhow::Result<()> {
+        let Host { old, home, .. } = &self.host;
         let table = "CREATE TABLE items (id integer PRIMARY KEY AUTOINCREMENT); \
                      INSERT INTO items VALUES (70)";
-        exec::run(Command::new("sqlite3").arg(self.home.join("shop.db")).arg(table), TIMEOUT)?;
+        exec::run(Command::new("sqlite3").arg(home.join("shop.db")).arg(table), TIMEOUT)?;
 
-        self.lseq(self.old, "migrate discover --head-room 1000 --output plan.toml")?;
-        self.lseq(self.old, "migrate seed plan.toml --execute")?;
-        self.lseq(self.old, "migrate fence plan.toml --measure 1ms --execute")?;
-
-        self.lseq(&self.new, "migrate verify plan.toml")?;
-        self.lseq(&self.new, "migrate cutover plan.toml --measure 1ms --execute")?;
-        self.expect(&self.new, "alloc items", 1071)
+        let headroom =
+            if self.release < FIRST_WITH_HEADROOM { "--head-room" } else { "--headroom" };
+        old.run(&format!("migrate discover {headroom} 1000 --output plan.toml"))?;
+        old.run("migrate seed plan.toml --execute")?;
+        old.run("migrate fence plan.toml --measure 1ms --execute").map(drop)
     }
 
-    fn check_lease(&self) -> anyhow::Result<()> {
-        let hold = "lease run job -- printenv LSEQ_FENCING_TOKEN";
-        let earlier = self.number(self.old, hold)?;
-        let later = self.number(&self.new, hold)?;
-        ensure!(earlier < later, "the fencing token {later} does not exceed {earlier}");
-        Ok(())
+    fn finish_migration(&self) -> anyhow::Result<()> {
+        let new = &self.host.new;
+        new.run("migrate verify plan.toml")?;
+        new.run("migrate cutover plan.toml --measure 1ms --execute")?;
+        new.expect("alloc items", 1071)
     }
 
-    fn check_backup(&self) -> anyhow::Result<()> {
-        self.lseq(self.old, "backup ids.jsonl")?;
-
+    /// Recovers an empty store from the earlier release's backup.
+    fn restore_backup(&self) -> anyhow::Result<()> {
+        let new = &self.host.new;
         let empty = "--store sqlite:restored.db";
-        self.lseq(&self.new, &format!("init {empty}"))?;
-        self.lseq(&self.new, &format!("recover {empty} --from ids.jsonl --complete --execute"))?;
-        self.expect(&self.new, &format!("alloc {empty} tickets --key acme"), 4)?;
+        new.run(&format!("init {empty}"))?;
+        new.run(&format!("recover {empty} --from ids.jsonl --complete --execute"))?;
+        new.expect(&format!("{NEXT_TICKET} {empty}"), 2)?;
+        new.expect_above(&format!("alloc orders {empty}"), 100)
+    }
 
-        let order = self.number(&self.new, &format!("alloc {empty} orders"))?;
-        ensure!(order > 102, "ID {order} was issued again after a recovery from the backup");
+    /// Runs a command with the earlier release, and then with the current one.
+    fn take_turns(&self, arguments: &str, [first, second]: [i64; 2]) -> anyhow::Result<()> {
+        self.host.old.expect(arguments, first)?;
+        self.host.new.expect(arguments, second)
+    }
+
+    /// Lets both releases reserve IDs at the same time. All must be distinct and exceed `issued`.
+    fn compete(&self, alloc: &str, issued: i64) -> anyhow::Result<()> {
+        let arguments = format!("{alloc} --count {CONCURRENT_RESERVATIONS} --block 1");
+        let allocate = |lseq: &Lseq| lseq.numbers(&arguments);
+        let (old, new) = thread::scope(|scope| {
+            let old = scope.spawn(|| allocate(&self.host.old));
+            let new = allocate(&self.host.new);
+            (old.join(), new)
+        });
+
+        let mut ids = [old.ok().context("a thread panicked")??, new?].concat();
+        ids.sort_unstable();
+        ensure!(ids.len() == 2 * CONCURRENT_RESERVATIONS, "`{arguments}` printed {ids:?}");
+        let are_new = ids[0] > issued && ids.is_sorted_by(|left, right| left < right);
+        ensure!(are_new, "`{arguments}` repeated an ID; after {issued}, it printed {ids:?}");
         Ok(())
-    }
-
-    /// Runs a command with the earlier release, the current one and the earlier one again.
-    fn take_turns(&self, arguments: &str, ids: [i64; 3]) -> anyhow::Result<()> {
-        let mut turns = [self.old, &self.new, self.old].into_iter().zip(ids);
-        turns.try_for_each(|(lseq, id)| self.expect(lseq, arguments, id))
-    }
-
-    fn expect(&self, lseq: &Path, arguments: &str, expected: i64) -> anyhow::Result<()> {
-        let id = self.number(lseq, arguments)?;
-        ensure!(id == expected, "`{} {arguments}` printed {id}, not {expected}", lseq.display());
-        Ok(())
-    }
-
-    fn expect_refusal(&self, arguments: &str, reason: &str) -> anyhow::Result<()> {
-        let refusal = self.lseq(&self.new, arguments).err();
-        let refusal = refusal.with_context(|| format!("`lseq {arguments}` was not refused"))?;
-        ensure!(refusal.to_string().contains(reason), "expected `{reason}`: {refusal}");
-        Ok(())
-    }
-
-    fn number(&self, lseq: &Path, arguments: &str) -> anyhow::Result<i64> {
-        let printed = self.lseq(lseq, arguments)?;
-        let first_line = printed.lines().next().unwrap_or_default();
-        first_line.parse().with_context(|| format!("`lseq {arguments}` printed `{printed}`"))
-    }
-
-    /// Runs `lseq` without the caller's settings, and returns its output.
-    fn lseq(&self, lseq: &Path, arguments: &str) -> anyhow::Result<String> {
-        let mut command = Command::new(lseq);
-        command.args(arguments.split(' ')).current_dir(&self.home).env_clear();
-        command.env("HOME", &self.home).env("PATH", env::var_os("PATH").unwrap_or_default());
-        command.env("LSEQ_STORE", self.store).env("LSEQ_SOURCE", "sqlite:shop.db");
-        exec::capture(&mut command, TIMEOUT)
     }
 }
