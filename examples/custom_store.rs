@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use lamport_seq::store::{
-    Change, Listed, Notices, Row, Store, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, Cluster, Listed, Notices, Row, Store, StoreFuture, StoreIdentity, Swapped,
+    WatermarkStore,
 };
 use lamport_seq::{Client, Definition, SequenceName, StoreHandle, testing::MemoryStore};
 use tokio::time::Instant;
@@ -93,7 +94,7 @@ impl Store for CountingStore {
         self.inner.list(after, limit, deadline)
     }
 
-    // The remaining methods have defaults, which would disable the store's rollback protection.
+    // The remaining methods have defaults, which would disable the protection against lost writes.
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         self.inner.watermarks()
@@ -105,6 +106,10 @@ impl Store for CountingStore {
 
     fn notices(&self) -> Option<&dyn Notices> {
         self.inner.notices()
+    }
+
+    fn cluster(&self) -> Option<Cluster<'_>> {
+        self.inner.cluster()
     }
 }
 

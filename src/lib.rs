@@ -82,6 +82,8 @@ mod protocol;
 mod recording;
 pub mod recovery;
 mod runtime;
+#[cfg(feature = "cassandra")]
+mod schema;
 mod sequence;
 #[doc(hidden)]
 pub mod server;
@@ -108,7 +110,7 @@ pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
     WorkerIdBuilder,
 };
-pub use self::protocol::{Follower, Verify};
+pub use self::protocol::Follower;
 // Paths from earlier releases. Workspace crates use `__private` instead.
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};
@@ -158,8 +160,8 @@ pub mod __private {
         pub use crate::catalog::moves::store_tag;
         pub use crate::catalog::per_key::unusable_keys;
         pub use crate::catalog::protection::{
-            can_lose_reservations, check_own_watermarks, is_waiting_for_disks, read_protection,
-            skip_obstacles,
+            can_lose_reservations, check_declared, check_own_watermarks, is_waiting_for_disks,
+            read_protection, skip_obstacles,
         };
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
@@ -168,6 +170,8 @@ pub mod __private {
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};
         pub use crate::recovery::keys::compare_keys;
         pub use crate::recovery::reconcile::{Reconciled, reconcile, unrecorded};
+        #[cfg(feature = "cassandra")]
+        pub use crate::schema::check_new_store;
     }
     /// What the command shares with [`Client`](crate::Client).
     pub mod settings {

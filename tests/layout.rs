@@ -6,7 +6,7 @@ use std::{fs, io};
 /// Layers from top to bottom. Modules in the same layer must not import each other.
 const LAYERS: [&str; 17] = [
     "testing",
-    "client",
+    "client schema",
     "settings",
     "connect",
     "sequence recovery",

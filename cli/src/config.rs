@@ -39,12 +39,6 @@ impl Tables {
         }
         Ok(tables)
     }
-
-    /// Returns whether `[serve]` turns automatic recovery on.
-    pub(crate) fn auto_recover(&self) -> bool {
-        let settings = self.serve.iter().filter(|setting| setting.name == "auto_recover");
-        settings.flat_map(|setting| &setting.values).last().is_some_and(|value| value == "true")
-    }
 }
 
 fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, String)> {

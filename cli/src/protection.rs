@@ -5,8 +5,8 @@ use lamport_seq::Error;
 
 use crate::connection::Connection;
 
-/// Reads the protection, without writing anything.
-pub(crate) fn read(connection: &Connection) -> Result<Declaration, Error> {
+/// Reads the protection, without writing anything. Returns `None` for a cluster that has none.
+pub(crate) fn read(connection: &Connection) -> Result<Option<Declaration>, Error> {
     let catalog = connection.client().catalog();
     connection.wait(admin::check_own_watermarks(&catalog))?;
     connection.wait(admin::read_protection(&catalog))

@@ -70,8 +70,6 @@ pub(crate) struct Facts {
     pub(crate) daily_use: BTreeMap<SequenceName, ReadResult<f64>>,
     /// `None` unless the check was requested.
     pub(crate) spellings: Option<ReadResult<Spellings>>,
-    /// Whether the operator says that the servers recover automatically.
-    pub(crate) auto_recover: bool,
     pub(crate) has_independent_store: bool,
     pub(crate) declaration: Declaration,
     /// `None` unless the store declares a watermark store.
@@ -94,9 +92,8 @@ impl Facts {
             unscanned: Vec::new(),
             daily_use: BTreeMap::new(),
             spellings: None,
-            auto_recover: false,
             has_independent_store: false,
-            declaration: Declaration::None,
+            declaration: Declaration::Off,
             unrecorded: None,
         }
     }

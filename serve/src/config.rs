@@ -32,7 +32,6 @@ pub struct Config {
     pub(crate) block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
     pub(crate) key_cache: usize,
     pub(crate) install_recorder: bool,
-    pub(crate) auto_recover: bool,
     pub(crate) accepted_findings: Vec<String>,
     pub(crate) is_default_store: bool,
 }
@@ -51,7 +50,6 @@ impl Config {
             block_sizes: HashMap::new(),
             key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
             install_recorder: false,
-            auto_recover: false,
             accepted_findings: Vec::new(),
             is_default_store: false,
         }
@@ -125,13 +123,6 @@ impl Config {
     /// has only the gauges of the server's current state.
     pub fn install_recorder(mut self, install: bool) -> Self {
         self.install_recorder = install;
-        self
-    }
-
-    /// Recovers sequences after a crash of the store, as described for
-    /// [`Follower::auto_recover`](lamport_seq::Follower::auto_recover). This is off by default.
-    pub fn auto_recover(mut self, enabled: bool) -> Self {
-        self.auto_recover = enabled;
         self
     }
 

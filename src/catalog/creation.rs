@@ -168,6 +168,7 @@ impl Creation {
 
         if self.is_per_key {
             per_key::check_name(name)?;
+            per_key::check_keys_are_allowed(catalog, name).await?;
             per_key::check_prefix_is_free(catalog, name).await
         } else {
             let Operation { protocol, deadline, .. } = catalog.operation(name).await?;

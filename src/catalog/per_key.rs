@@ -2,8 +2,9 @@
 
 use super::creation::Created;
 use super::operation::{Operation, Outcome};
-use super::{Catalog, inventory};
+use super::{Catalog, inventory, protection};
 use crate::error::{Error, invalid};
+use crate::evidence::{refused, ways_to_allow_keys};
 use crate::protocol::Retry;
 use crate::runtime::boxed;
 use crate::store::Row;
@@ -18,7 +19,10 @@ pub(super) async fn create(
 ) -> Result<Created, Error> {
     check_name(name)?;
     match catalog.get(name).await {
-        Err(Error::NotFound { .. }) => check_prefix_is_free(catalog, name).await?,
+        Err(Error::NotFound { .. }) => {
+            check_keys_are_allowed(catalog, name).await?;
+            check_prefix_is_free(catalog, name).await?;
+        }
         // The name is taken, possibly by a creation that is still in progress.
         Ok(_) | Err(Error::Stopped(_) | Error::NotAdopted { .. }) => {}
         Err(error) => return Err(error),
@@ -28,6 +32,21 @@ pub(super) async fn create(
             operation.create(Row::parent(definition, operation.protocol.rng.creation()?)).await
         })
         .await
+}
+
+/// Fails if the store's protection would refuse every key of a new sequence (S25).
+pub(super) async fn check_keys_are_allowed(
+    catalog: &Catalog,
+    name: &SequenceName,
+) -> Result<(), Error> {
+    let Catalog { store, timeout, .. } = catalog;
+    if !protection::refuses_keys(store, store.declaration(), *timeout).await? {
+        return Ok(());
+    }
+    let message = format!(
+        "a crash of this cluster could repeat the numbers of keys, so `{name}` was not created"
+    );
+    Err(store.refused(refused(message, ways_to_allow_keys())))
 }
 
 /// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not

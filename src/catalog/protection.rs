@@ -1,25 +1,80 @@
-//! Reads what a store's protection means for its sequences, so that messages can say so.
+//! Reads a store's protection, and what it means for the sequences.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::{Catalog, inventory};
 use crate::error::Error;
-use crate::evidence::{Declaration, Durability, POLL_TIMEOUT, SkipObstacle, WatermarkKind};
+use crate::evidence::{
+    Declaration, Durability, Journal, POLL_TIMEOUT, SkipObstacle, WatermarkKind,
+};
 use crate::handle::StoreHandle;
-use crate::runtime::{boxed, deadline};
-use crate::store::Listed;
+use crate::runtime::{ClientRng, OsEntropy, boxed, deadline};
+use crate::store::{Listed, Nodes, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
-/// Reads the store's protection, even if the catalog lacks the settings that it requires.
+/// Reads the store's protection, even if the catalog lacks the settings that it requires. Returns
+/// `None` for a cluster that lacks a declaration, and so reserves nothing.
 #[boxed]
-pub async fn read_protection(catalog: &Catalog) -> Result<Declaration, Error> {
+pub async fn read_protection(catalog: &Catalog) -> Result<Option<Declaration>, Error> {
     let Catalog { store, timeout, .. } = catalog;
-    let journal = store.locations().journal(deadline(*timeout)?);
+    let locations = store.locations();
 
-    match journal.read_declarations().await {
-        Ok(found) => Ok(found.current().unwrap_or_default().choice.declaration()),
-        Err(error) => Err(Error::from_read_error(store.location_arc().clone(), *timeout, error)),
+    let found = locations.journal(deadline(*timeout)?).read_declarations().await;
+    let location = store.location_arc().clone();
+    let found = found.map_err(|error| Error::from_read_error(location, *timeout, error))?;
+
+    let choice = found.current().unwrap_or_default().choice;
+    Ok(locations.may_reserve(found, choice).then(|| choice.declaration()))
+}
+
+/// Fails if the store is a cluster that reserves nothing, because it lacks a declaration (S32).
+#[boxed]
+pub async fn check_declared(catalog: &Catalog) -> Result<(), Error> {
+    catalog.with_journal(Journal::check_declared).await
+}
+
+/// Returns the name of a per-key sequence that is in service, if there is one.
+#[boxed]
+pub(crate) async fn first_per_key(catalog: &Catalog) -> Result<Option<SequenceName>, Error> {
+    let has_keys = |row: &Row| row.is_per_key() && !row.retired;
+    let rows = inventory::rows(catalog).all().await?.into_iter();
+    Ok(rows
+        .filter(|listed| listed.row.as_ref().is_ok_and(has_keys))
+        .map(|listed| listed.name)
+        .min())
+}
+
+/// Returns whether clients would refuse to reserve the numbers of keys under `protection`. Like
+/// them, this judges the cluster by the nodes that respond. The store need not be initialized.
+#[boxed]
+pub(crate) async fn refuses_keys(
+    store: &StoreHandle,
+    protection: Declaration,
+    timeout: Duration,
+) -> Result<bool, Error> {
+    if protection != Declaration::SKIP {
+        return Ok(false);
     }
+    Ok(Durability::of_nodes(&watch_nodes(store, timeout).await?) == Durability::Periodic)
+}
+
+/// Polls the nodes until one responds, and fails if their restarts cannot be seen. The store need
+/// not be initialized.
+#[boxed]
+pub(crate) async fn watch_nodes(store: &StoreHandle, timeout: Duration) -> Result<Nodes, Error> {
+    let end = deadline(timeout)?;
+    let poll = || async move {
+        let nodes = store.poll_nodes(end.min(Instant::now() + POLL_TIMEOUT)).await?;
+        if !nodes.all.is_empty() && nodes.all.values().all(Option::is_none) {
+            let message = "no node has reported its start time";
+            return Err(StoreError::new(StoreErrorKind::NotApplied, message));
+        }
+        Ok(nodes)
+    };
+    store.retry_read(&ClientRng::draw(Arc::new(OsEntropy))?, end, || Box::pin(poll())).await
 }
 
 /// Fails if the store is not initialized, or if its own watermarks exist but cannot be read.
@@ -63,7 +118,7 @@ pub async fn skip_obstacles(
 pub fn is_waiting_for_disks(store: &StoreHandle, name: &SequenceName) -> bool {
     let guard = store.guard();
     // Without a view of the nodes, the cause of a delay is an outage.
-    let Some(losses) = guard.losses().filter(|_| guard.is_declared()) else { return false };
+    let Some(losses) = guard.losses().filter(|_| guard.skips()) else { return false };
 
     let awaits_skip = losses.count > 0 && !guard.is_released(name);
     let longest_wait = guard.sync_time() + POLL_TIMEOUT;

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::{Catalog, Operation};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Access, Entry, Journal, Kind, WatermarkKind};
-use crate::protocol::{Protocol, Verify};
+use crate::protocol::Protocol;
 use crate::runtime::{self, ClientRng, boxed, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
 use crate::values::SequenceName;
@@ -25,7 +25,7 @@ impl Catalog {
     #[boxed]
     pub(crate) async fn operation(&self, name: &SequenceName) -> Result<Operation, Error> {
         let (rng, deadline) = self.begin().await?;
-        let protocol = Protocol::new(&self.store, name, rng, Verify::Always);
+        let protocol = Protocol::new(&self.store, name, rng);
         Ok(Operation { protocol, deadline, recorder: self.recorder.clone() })
     }
 

@@ -39,7 +39,7 @@ pub async fn await_skip(catalog: &Catalog) -> Result<Duration, Error> {
 /// Waits for the skip of a sequence that a command is about to reserve from, and briefly for the
 /// others. A command that exits before they have skipped leaves them to the next client.
 pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
-    if catalog.store.guard().has_nodes() {
+    if catalog.store.locations().has_nodes() {
         // This also covers the checks for reading, so the declaration is read once.
         catalog.check_settings(Access::Reserve).await?;
     }
@@ -78,12 +78,12 @@ pub(crate) async fn enter_for(
     let began = Instant::now();
 
     // Only a cluster can skip. Checking the settings reads its declaration.
-    if guard.has_nodes() {
+    if store.locations().has_nodes() {
         catalog.check_settings(Access::Read).await?;
     }
 
     let mut skip_began = None::<Instant>;
-    while guard.is_declared() {
+    while guard.skips() {
         let error = match store.active_guard(&catalog.entropy).admit(name) {
             // The guard does not watch the nodes, so there is no era.
             Ok(None) => break,
@@ -122,7 +122,7 @@ pub(crate) async fn enter_for(
 /// Like [`enter`], for an operation that works without a registered watermark store.
 pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Error> {
     match enter(catalog).await {
-        Err(Error::Refused { .. }) if !catalog.store.guard().is_declared() => {
+        Err(Error::Refused { .. }) if !catalog.store.guard().skips() => {
             Ok(Admission::without_era(catalog))
         }
         entered => entered,

@@ -40,7 +40,6 @@ pub struct ClientBuilder {
     origin: Result<Origin, Error>,
     config: Config,
     creates: bool,
-    auto_recover: bool,
     ahead: Duration,
 }
 
@@ -100,10 +99,10 @@ impl Client {
     /// Returns a builder for a handle that you have configured yourself, such as one with a custom
     /// store.
     ///
-    /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout),
-    /// [`ahead`](ClientBuilder::ahead) and [`auto_recover`](ClientBuilder::auto_recover) can be
-    /// set. Its background work runs on the runtime that awaits the builder. If that runtime ends,
-    /// the client's sequences are [degraded](crate::State::Degraded).
+    /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout) and
+    /// [`ahead`](ClientBuilder::ahead) can be set. Its background work runs on the runtime that
+    /// awaits the builder. If that runtime ends, the client's sequences are
+    /// [degraded](crate::State::Degraded).
     pub fn from_handle(store: StoreHandle) -> ClientBuilder {
         ClientBuilder::new(Ok(Origin::Handle(store)))
     }
@@ -111,13 +110,7 @@ impl Client {
 
 impl ClientBuilder {
     fn new(origin: Result<Origin, Error>) -> Self {
-        Self {
-            origin,
-            config: Config::default(),
-            creates: false,
-            auto_recover: false,
-            ahead: MIN_LOOKAHEAD,
-        }
+        Self { origin, config: Config::default(), creates: false, ahead: MIN_LOOKAHEAD }
     }
 
     fn set(mut self, key: &'static str, value: String) -> Self {
@@ -176,13 +169,6 @@ impl ClientBuilder {
         Self { creates: create, ..self }
     }
 
-    /// Sets whether to [recover after a crash](crate::Follower::auto_recover) even if no protection
-    /// has been chosen for the store. The default is `false`. Prefer to choose one, which binds all
-    /// clients.
-    pub fn auto_recover(self, auto_recover: bool) -> Self {
-        Self { auto_recover, ..self }
-    }
-
     /// Connects and blocks the current thread, for code without an async runtime.
     pub fn connect_blocking(self) -> Result<Client, Error> {
         runtime::block_on(self.into_future())
@@ -191,7 +177,7 @@ impl ClientBuilder {
     /// Reads the settings, connects to the store and its watermark locations, and starts the
     /// client. If the application has supplied a store handle, the client uses that as it is.
     async fn connect(self) -> Result<Client, Error> {
-        let Self { origin, mut config, creates, auto_recover, ahead } = self;
+        let Self { origin, mut config, creates, ahead } = self;
         check_ahead(ahead)?;
         let origin = origin?;
         let entropy = Arc::new(OsEntropy);
@@ -205,7 +191,7 @@ impl ClientBuilder {
             let timeout = config.given_timeout.unwrap_or(TIMEOUT);
 
             // The client gets no runtime of its own, so reservations run on their caller's.
-            let client = Client::start(store, timeout, auto_recover, None, entropy).await?;
+            let client = Client::start(store, timeout, None, entropy).await?;
             return Ok(Client { ahead, ..client });
         }
 
@@ -223,7 +209,7 @@ impl ClientBuilder {
                 Some(store) => settings.apply_to(&store, timeout).await?,
                 None => Settings { creates, ..settings }.connect(timeout).await?,
             };
-            Client::start(store, timeout, auto_recover, Some(Handle::current()), entropy).await
+            Client::start(store, timeout, Some(Handle::current()), entropy).await
         };
 
         // On the library's thread, the connections outlive the caller's runtime.

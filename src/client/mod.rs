@@ -156,19 +156,16 @@ impl Client {
     pub(crate) async fn start(
         store: StoreHandle,
         timeout: Duration,
-        auto_recover: bool,
         runtime: Option<Handle>,
         entropy: Arc<dyn Entropy>,
     ) -> Result<Self, Error> {
         let rng = ClientRng::draw(entropy.clone())?;
         let deadline = runtime::deadline(timeout)?;
         store.check(&rng, deadline).await?;
-        let check = || Box::pin(check_protection(&store, auto_recover, deadline)) as _;
+        let check = || Box::pin(check_protection(&store, deadline)) as _;
         store.retry_read::<()>(&rng, deadline, check).await?;
 
-        let follower = Follower::with_entropy(&store, entropy).await;
-        let follower =
-            if auto_recover { follower.auto_recover() } else { recover_if_declared(follower) };
+        let follower = recover_if_declared(Follower::with_entropy(&store, entropy).await);
         let (supervisor, ended) = Supervisor::new(runtime);
         let work = background_work(follower, Arc::downgrade(&supervisor));
         store.tasks().spawn_until("client", ended, Box::pin(work));
@@ -191,17 +188,12 @@ pub fn without_background_work(store: StoreHandle, timeout: Duration) -> Client 
 }
 
 /// Fails if the store needs a watermark store that the client lacks, or nodes that it cannot watch.
-async fn check_protection(
-    store: &StoreHandle,
-    auto_recover: bool,
-    deadline: Instant,
-) -> Result<(), StoreError> {
+async fn check_protection(store: &StoreHandle, deadline: Instant) -> Result<(), StoreError> {
     store.check_independent_store(deadline).await?;
-    match store.declaration() {
-        Declaration::Independent => Ok(()),
-        Declaration::None if !auto_recover => Ok(()),
-        _ => store.check_nodes(deadline).await,
+    if matches!(store.declaration(), Declaration::Skip { .. }) {
+        store.poll_nodes(deadline).await?;
     }
+    Ok(())
 }
 
 impl fmt::Debug for Client {

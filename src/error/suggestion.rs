@@ -20,6 +20,7 @@ pub enum Suggestion<'a> {
     Protect,
     Refill,
     AddIndependentStore,
+    RemoveIndependentStore,
     AllowUnsafeKeys,
     // Holds the number of usable nodes in each datacenter.
     CreateKeyspace(&'a BTreeMap<String, u32>),
@@ -114,10 +115,9 @@ impl Suggestion<'_> {
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
             Self::Protect => "init --protection skip-ahead".to_owned(),
             Self::Refill => "init --protection independent".to_owned(),
-            Self::AddIndependentStore => {
-                "init --protection independent --watermark-store URL".to_owned()
-            }
-            Self::AllowUnsafeKeys => "init --protection skip-ahead --allow-unsafe-keys".to_owned(),
+            Self::AddIndependentStore => "init --watermark-store URL".to_owned(),
+            Self::RemoveIndependentStore => "init --watermark-store off".to_owned(),
+            Self::AllowUnsafeKeys => "init --allow-unsafe-keys".to_owned(),
             Self::Adopt => "init --adopt".to_owned(),
 
             Self::Create(name) => on("create", name),

@@ -23,9 +23,10 @@ pub(crate) const DECLARATION_LIFETIME: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Declaration {
-    /// No operator has chosen, so each client follows its own settings.
+    /// Nothing protects the store. That suits a store that syncs every write, such as a SQLite file.
+    /// On a cluster, it must be chosen explicitly, and a crash can then repeat IDs.
     #[default]
-    None,
+    Off,
     /// Every range is claimed in the watermark store.
     Independent,
     /// Ordinary sequences skip ahead after a crash.
@@ -33,6 +34,16 @@ pub enum Declaration {
         /// Whether the operator accepts that a crash can repeat the numbers of keys.
         allows_keys: bool,
     },
+}
+
+impl Declaration {
+    /// The protection `skip-ahead`, without consent to unsafe keys.
+    pub(crate) const SKIP: Self = Self::Skip { allows_keys: false };
+
+    /// Returns the protection that a cluster gets unless the operator chooses another.
+    pub fn default_for_cluster(has_watermark_store: bool) -> Self {
+        if has_watermark_store { Self::Independent } else { Self::SKIP }
+    }
 }
 
 /// What a client checks its settings for. A check for reserving also covers reading.
@@ -53,6 +64,8 @@ pub(super) struct Declared {
     passed: Option<Check>,
     /// What was declared at that check.
     accepted: Option<Choice>,
+    /// Whether the latest check has found that this client may only read.
+    is_read_only: bool,
     /// Whether the watermark store had been removed when it last failed. Only hints use this.
     pub(super) has_seen_removal: bool,
 }
@@ -154,8 +167,8 @@ impl Locations {
 
 impl<'a> Journal<'a> {
     /// Reads the declaration unless that was done recently, and fails if this client lacks the
-    /// watermark store or the scope that the store requires. A client that reserves also
-    /// copies these entries to the locations that lack them.
+    /// watermark store or the scope that the store requires. A client that reserves also fails on a
+    /// cluster without a declaration, and copies these entries to the locations that lack them.
     pub(crate) fn check_settings(&'a self, access: Access) -> StoreFuture<'a, ()> {
         self.check_every(DECLARATION_LIFETIME / 2, access)
     }
@@ -166,13 +179,34 @@ impl<'a> Journal<'a> {
         self.check_every(DECLARATION_LIFETIME * 3 / 4, Access::Reserve)
     }
 
+    /// Fails if the store is a cluster on which this client may not reserve, because it lacks a
+    /// declaration. Unlike a check for reserving, this writes nothing.
+    pub(crate) async fn check_declared(self) -> Result<(), StoreError> {
+        if !self.locations.has_nodes() && !self.locations.hides_cluster() {
+            return Ok(());
+        }
+        self.check_settings(Access::Read).await?;
+        if lock(&self.locations.declared).is_read_only {
+            self.check_settings(Access::Reserve).await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`check_declared`](Self::check_declared), but does not rely on a recent read.
+    pub(crate) async fn check_declared_now(self) -> Result<(), StoreError> {
+        if self.locations.has_nodes() && !self.locations.claims() {
+            lock(&self.locations.declared).expire();
+        }
+        self.check_declared().await
+    }
+
     /// Reads the store's declared protection, and fails unless this client's settings agree with
     /// it. A client that reserves also copies the declaration to the locations that lack it.
     ///
     /// Does nothing if the last successful check is still valid, and the latest check began less
     /// than `interval` ago.
     #[boxed]
-    async fn check_every(&'a self, interval: Duration, access: Access) -> Result<(), StoreError> {
+    async fn check_every(&'a self, interval: Duration, wanted: Access) -> Result<(), StoreError> {
         let Locations { assumed, declared, .. } = self.locations;
         if assumed.is_some() {
             // This is the operator who is changing the declaration.
@@ -186,13 +220,13 @@ impl<'a> Journal<'a> {
         if self.locations.has_new_server() {
             lock(declared).expire();
         }
-        if !lock(declared).begin_check(access, interval) {
+        if !lock(declared).begin_check(wanted, interval) {
             return Ok(());
         }
 
         // This check replaces the previous one, so it must cover at least the same access.
         let previous_access = lock(declared).passed.map(|check| check.access);
-        let access = previous_access.map_or(access, |previous| previous.max(access));
+        let mut access = previous_access.map_or(wanted, |previous| previous.max(wanted));
 
         // A store without a declaration can still require a watermark store, by a *registration*.
         // That binds only the clients that start after it, so a repeated check does not read it.
@@ -209,8 +243,18 @@ impl<'a> Journal<'a> {
         let entry = lock(declared).remember(found)?;
         self.check_watermark_store(entry, registration, access).await?;
 
+        let choice = entry.unwrap_or_default().choice;
+        let is_read_only = !self.locations.may_reserve(found, choice);
+        lock(declared).is_read_only = is_read_only;
+        if is_read_only && wanted == Access::Reserve {
+            lock(declared).expire();
+            return Err(self.explain_refusal(&found, registration).await?);
+        } else if is_read_only {
+            access = Access::Read;
+        }
+
         if access == Access::Reserve {
-            self.warn_if_removed(entry.unwrap_or_default().choice, registration);
+            self.warn_if_removed(choice, registration);
             self.copy_to_locations(entry, found.common_time, registration).await;
         }
         lock(declared).pass(Check { began, access }, entry.unwrap_or_default())
@@ -301,7 +345,7 @@ impl<'a> Journal<'a> {
     pub(super) async fn write_declaration(self, entry: DeclarationEntry) -> Result<(), StoreError> {
         let name = &Kind::Protection.name();
         if entry.choice.is_independent() && !entry.is_suspended {
-            // Release 0.1.4 reads only this entry.
+            // The end of this entry is how clients later learn that the database was removed.
             self.write(Kind::Registration, name, entry.encode()).await?;
         }
         self.write(Kind::Protection, name, entry.encode()).await

@@ -24,7 +24,7 @@ impl Durability {
         }
     }
 
-    fn of_nodes(nodes: &Nodes) -> Self {
+    pub(crate) fn of_nodes(nodes: &Nodes) -> Self {
         if nodes.all.values().flatten().any(|node| !node.sync_period.is_zero()) {
             Self::Periodic
         } else if nodes.all.is_empty() || nodes.all.values().any(Option::is_none) {

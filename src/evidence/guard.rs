@@ -9,8 +9,7 @@
 //! `protocol/protection/skip.rs` explains why this prevents duplicates.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -22,9 +21,9 @@ use super::declaration::refused;
 use super::losses::{Era, Losses, LostRows};
 use super::reachability::UNREACHABLE_HINT;
 use super::restarts::{Finding, Restarts};
-use super::{Declaration, Durability, Locations};
-use crate::error::Suggestion;
-use crate::runtime::{self, Clock, TIMEOUT, lock};
+use super::skip_obstacle::ways_to_allow_keys;
+use super::{Declaration, Locations};
+use crate::runtime::{Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
 use crate::values::SequenceName;
 
@@ -42,8 +41,6 @@ pub(crate) const TICK: Duration = Duration::from_millis(200);
 pub(crate) enum Method {
     /// Ordinary sequences skip ahead after every possible loss (S25).
     Skip,
-    /// Whatever is behind the watermark store moves up to it (S26).
-    Evidence,
     /// Ranges are claimed in the watermark store, so the nodes do not matter (S29).
     Claims,
 }
@@ -82,16 +79,11 @@ impl View {
 pub(crate) struct Guard {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) locations: Arc<Locations>,
-    has_nodes: OnceLock<bool>,
-    /// The method for a store that declares none. Unset unless the handle has opted in.
-    fallback: OnceLock<Method>,
     /// Each follower that recovers holds a clone.
     followers: Arc<()>,
     changes: Notify,
     /// Notified whenever a caller relies on the view, which causes one more poll.
     pub(super) demand: Notify,
-    /// Set once the nodes have been asked whether the handle needs a protection.
-    was_assessed: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -228,19 +220,11 @@ impl Guard {
         Self {
             clock,
             locations,
-            has_nodes: OnceLock::new(),
-            fallback: OnceLock::new(),
             followers: Arc::default(),
             changes: Notify::new(),
             demand: Notify::new(),
-            was_assessed: AtomicBool::default(),
             state: Mutex::default(),
         }
-    }
-
-    /// Chooses the method for as long as the store declares none.
-    pub(crate) fn opt_in(&self, method: Method) {
-        self.fallback.get_or_init(|| method);
     }
 
     /// Asks for automatic recovery until the result is dropped.
@@ -248,61 +232,23 @@ impl Guard {
         self.followers.clone()
     }
 
-    pub(crate) fn has_nodes(&self) -> bool {
-        let store = &self.locations.store;
-        *self.has_nodes.get_or_init(|| store.nodes(&Nodes::default(), Instant::now()).is_some())
-    }
-
-    /// Returns whether the store makes all of its clients skip (S32).
-    pub(crate) fn is_declared(&self) -> bool {
-        matches!(self.locations.declaration(), Declaration::Skip { .. }) && self.has_nodes()
-    }
-
-    /// Returns whether this handle skips after a crash, although no wait for the disk limits what
-    /// one can lose (S33).
-    pub(crate) fn skips_without_waiting(&self) -> bool {
-        self.skips() && !self.is_declared()
+    /// Returns whether the store makes all of its clients watch the nodes, and skip (S32).
+    pub(crate) fn skips(&self) -> bool {
+        self.method() == Some(Method::Skip)
     }
 
     fn method(&self) -> Option<Method> {
-        let method = match self.locations.declaration() {
-            Declaration::None => *self.fallback.get()?,
-            Declaration::Independent => Method::Claims,
-            Declaration::Skip { .. } => Method::Skip,
-        };
-        (method != Method::Skip || self.has_nodes()).then_some(method)
-    }
-
-    /// Warns once, in the background, if the cluster can lose writes and nothing protects the
-    /// handle.
-    pub(crate) fn warn_if_unprotected(&self) {
-        let is_protected = self.method().is_some() || self.locations.independent().is_some();
-        if is_protected || !self.has_nodes() || self.was_assessed.swap(true, Ordering::Relaxed) {
-            return;
+        match self.locations.declaration() {
+            Declaration::Off => None,
+            Declaration::Independent => Some(Method::Claims),
+            Declaration::Skip { .. } => self.locations.has_nodes().then_some(Method::Skip),
         }
-
-        let store = self.locations.store.clone();
-        runtime::spawn(async move {
-            if Durability::of(&*store, Instant::now() + TIMEOUT).await == Durability::Periodic {
-                tracing::warn!(
-                    location = store.location(),
-                    hint = "choose a protection for the store; see docs/guarantee.md",
-                    "this cluster can lose writes in a crash, and IDs could then be issued twice"
-                );
-            }
-        });
     }
 
     /// Returns the method that automatic recovery must run now.
     pub(crate) fn due_method(&self) -> Option<Method> {
-        let method = self.method()?;
         let has_followers = Arc::strong_count(&self.followers) > 1;
-        (self.is_declared() || has_followers).then_some(method)
-    }
-
-    /// Returns whether reservations need a view of the nodes.
-    pub(crate) fn watches(&self) -> bool {
-        matches!(self.method(), Some(Method::Skip | Method::Evidence)) && self.has_nodes()
+        self.method().filter(|_| self.skips() || has_followers)
     }
 
     /// Forgets the nodes, because automatic recovery starts over with `method`.
@@ -319,7 +265,7 @@ impl Guard {
     /// Waits for a recent view, which an idle client lacks, but no longer than one poll can take.
     pub(crate) async fn await_view(&self, deadline: Instant) {
         let end = deadline.min(Instant::now() + POLL_TIMEOUT);
-        while self.watches() {
+        while self.skips() {
             let changed = self.changes.notified();
             self.demand.notify_one();
             let view = self.check_any_view(&lock(&self.state));
@@ -333,14 +279,14 @@ impl Guard {
     /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
     /// `None` if the attempt needs no [confirmation](Self::is_current).
     pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Era>, StoreError> {
-        if !self.watches() {
+        if !self.skips() {
             return Ok(None);
         }
         let state = lock(&self.state);
         let era = state.era_of(name);
         self.demand_view(&state, era.row)?;
 
-        if state.method == Some(Method::Skip) && !state.is_released(name) {
+        if !state.is_released(name) {
             let error = state.lack_of_release();
             drop(state);
             if let Some(name) = name {
@@ -366,24 +312,15 @@ impl Guard {
     }
 
     /// Like [`admit`](Self::admit), but for a key, which cannot skip.
-    pub(crate) fn admit_key(&self) -> Result<Option<Era>, StoreError> {
-        if !self.skips() {
-            return self.admit(None);
-        }
-
-        let needs_consent =
-            self.locations.declaration() == Declaration::Skip { allows_keys: false };
+    pub(crate) fn admit_key(&self) -> Result<(), StoreError> {
+        let needs_consent = self.skips() && self.locations.declaration() == Declaration::SKIP;
         if needs_consent && !self.demand_view(&lock(&self.state), None)?.sync_time.is_zero() {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
-                format!(
-                    "use a watermark store, set `commitlog_sync: batch` on every node, or accept \
-                     the risk with {}",
-                    Suggestion::AllowUnsafeKeys
-                ),
+                ways_to_allow_keys(),
             ));
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Returns whether `era` still lasts. Fails while no recent view can rule out a loss (S24).
@@ -450,8 +387,8 @@ impl Guard {
 
     /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
     pub(crate) fn max_wait(&self) -> Duration {
-        let may_wait = self.is_declared()
-            && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
+        let may_wait =
+            self.skips() && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
@@ -499,10 +436,6 @@ impl Guard {
     pub(crate) fn may_skip_soon(&self) -> bool {
         let state = lock(&self.state);
         self.skips() && (!state.is_settled() || self.check_view(&state, None).is_err())
-    }
-
-    pub(super) fn skips(&self) -> bool {
-        self.method() == Some(Method::Skip)
     }
 
     /// Returns whether a possible loss has yet to be dealt with.
@@ -570,7 +503,7 @@ impl Guard {
             return None;
         }
 
-        let is_known = if self.watches() {
+        let is_known = if self.skips() {
             self.check_any_view(&state).is_ok()
         } else {
             state.method == self.method()

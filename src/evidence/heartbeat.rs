@@ -89,6 +89,7 @@ impl<'a> Journal<'a> {
 
     /// Fails if a reservation would be refused or have to wait. Changes nothing.
     pub(crate) async fn check_admission(self) -> Result<(), StoreError> {
+        self.check_declared().await?;
         self.check_settings(Access::Read).await?;
         let checked = self.locations.check_server_is_free();
         checked.inspect_err(|_| lock(&self.locations.declared).expire())

@@ -31,6 +31,8 @@ pub(super) struct Location {
     pub(super) aliased: Option<Arc<Aliased>>,
     /// The sections through which `store` reaches a host's directory, if the store is a cluster.
     pub(super) sections: Option<Arc<Sections>>,
+    /// Whether a failed write counts even if the location is optional.
+    requires_writes: bool,
     failures: Arc<Failures>,
 }
 
@@ -43,6 +45,21 @@ struct Failures {
     has_warned: AtomicBool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Read,
+    Write,
+}
+
+impl Failures {
+    fn resume_at(&self, operation: Operation) -> &Mutex<Option<Instant>> {
+        match operation {
+            Operation::Read => &self.reads_resume,
+            Operation::Write => &self.writes_resume,
+        }
+    }
+}
+
 impl Location {
     pub(super) fn required(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
         let location = store.watermark_location().into();
@@ -51,6 +68,7 @@ impl Location {
             store,
             aliased: None,
             sections: None,
+            requires_writes: false,
             failures: Arc::default(),
         }
     }
@@ -63,6 +81,12 @@ impl Location {
         let mut location = Self { failures: Arc::default(), ..self.clone() };
         location.origin.is_required = false;
         location
+    }
+
+    /// Returns this location for a cluster's own table. A role that cannot read it may still read
+    /// the rows, but no ID is issued without being recorded there.
+    pub(super) fn requiring_writes(self) -> Self {
+        Self { requires_writes: true, ..self }
     }
 
     /// Returns this location with the evidence that was recorded without the cluster's name.
@@ -110,7 +134,7 @@ impl Location {
     ) -> Result<String, StoreError> {
         let Some(aliased) = &self.aliased else { return Ok(scope) };
         let primary = aliased.primary(&scope, deadline);
-        Ok(self.request("read", &self.failures.reads_resume, primary).await?.into_owned())
+        Ok(self.request(Operation::Read, primary).await?.into_owned())
     }
 
     pub(super) fn is_own(&self) -> bool {
@@ -161,7 +185,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<DurableWatermark>, StoreError> {
         let read = self.store.read_watermarks(scope, name, deadline);
-        self.request("read", &self.failures.reads_resume, read).await
+        self.request(Operation::Read, read).await
     }
 
     pub(super) async fn read_many(
@@ -171,7 +195,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<(SequenceName, DurableWatermark)>, StoreError> {
         let read = self.store.read_many_watermarks(scope, names, deadline);
-        self.request("read", &self.failures.reads_resume, read).await
+        self.request(Operation::Read, read).await
     }
 
     pub(super) async fn list(
@@ -180,7 +204,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<SequenceName>, StoreError> {
         let list = self.store.list_watermarks(scope, deadline);
-        self.request("read", &self.failures.reads_resume, list).await
+        self.request(Operation::Read, list).await
     }
 
     /// Returns the keys in `scope` that were raised most recently.
@@ -190,7 +214,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<SequenceName>, StoreError> {
         let read = self.store.recent_watermarks(scope, deadline);
-        self.request("read", &self.failures.reads_resume, read).await
+        self.request(Operation::Read, read).await
     }
 
     #[boxed]
@@ -202,7 +226,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let raise = self.store.raise_watermark(scope, name, watermark, deadline);
-        self.request("write", &self.failures.writes_resume, raise).await
+        self.request(Operation::Write, raise).await
     }
 
     pub(super) async fn raise_many(
@@ -212,7 +236,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let raise = self.store.raise_many_watermarks(scope, watermarks, deadline);
-        self.request("write", &self.failures.writes_resume, raise).await
+        self.request(Operation::Write, raise).await
     }
 
     pub(super) async fn claim(
@@ -221,7 +245,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Claimed, StoreError> {
         let claims = self.store.claims().ok_or_else(super::registration::wrong_store)?;
-        self.request("write", &self.failures.writes_resume, claims.claim(claim, deadline)).await
+        self.request(Operation::Write, claims.claim(claim, deadline)).await
     }
 
     /// Fails if this location is required but has not been created. An empty response would
@@ -247,27 +271,21 @@ impl Location {
     /// Runs `request`. A permanent failure of an optional location counts as an empty response.
     async fn request<T: Default>(
         &self,
-        verb: &str,
-        resume_at: &Mutex<Option<Instant>>,
+        operation: Operation,
         request: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        let is_paused = *lock(resume_at) > Some(Instant::now());
+        let is_paused = *lock(self.failures.resume_at(operation)) > Some(Instant::now());
         if is_paused {
             return Ok(T::default());
         }
-        request.await.or_else(|error| self.tolerate(error, verb, resume_at).map(|()| T::default()))
+        request.await.or_else(|error| self.tolerate(error, operation).map(|()| T::default()))
     }
 
     /// Decides whether the caller may continue after a request to this location has failed.
     ///
     /// It may if the location is optional and the failure is permanent. This function then warns
-    /// once, and sets `resume_at` to pause such requests. `verb` names the request in messages.
-    fn tolerate(
-        &self,
-        error: StoreError,
-        verb: &str,
-        resume_at: &Mutex<Option<Instant>>,
-    ) -> Result<(), StoreError> {
+    /// once, and pauses such requests.
+    fn tolerate(&self, error: StoreError, operation: Operation) -> Result<(), StoreError> {
         // The store's own SQLite file was moved or replaced. The sequence's row is in that file
         // too, so the error must keep its kind, which stops the sequence (S16).
         if self.is_own() && error.kind() == StoreErrorKind::Gone {
@@ -275,16 +293,18 @@ impl Location {
         }
 
         let error = self.attributed(error);
+        let is_write = operation == Operation::Write;
+        let verb = if is_write { "write" } else { "read" };
         let context = format!("cannot {verb} {}", self.origin);
         if error.is_transient() {
             return Err(error.context(StoreErrorKind::NotApplied, &context));
         }
-        if self.origin.is_required {
+        if self.origin.is_required || (is_write && self.requires_writes) {
             // Other kinds would be mistaken for damage to the sequence's row.
             return Err(error.context(StoreErrorKind::Refused, &context));
         }
 
-        *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
+        *lock(self.failures.resume_at(operation)) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
         if self.is_first_warning() {
             let hint = error.hint().unwrap_or_default();
             // `lseq` shows this target even without `-v`.

@@ -5,6 +5,7 @@
 //! in a declared watermark store. Here, `identity` identifies the store and its current set of
 //! tables, or *instance*. `evidence/mod.rs` defines the other terms.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::join;
@@ -25,7 +26,7 @@ use crate::runtime::concurrent::join_all;
 use crate::runtime::{self, TIMEOUT, boxed, lock};
 use crate::store::watermark::crc;
 use crate::store::{
-    DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep, WatermarkStore,
+    DurableWatermark, Nodes, Row, Store, StoreError, StoreIdentity, Upkeep, WatermarkStore,
 };
 use crate::values::SequenceName;
 
@@ -54,6 +55,9 @@ pub(crate) struct Locations {
     pub(super) store: Arc<dyn Store>,
     pub(super) all: Vec<Arc<Location>>,
     options: WatermarkOptions,
+    has_nodes: bool,
+    /// Whether the store's check has shown it to be a wrapper that hides a cluster.
+    hides_cluster: AtomicBool,
     /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
@@ -71,7 +75,9 @@ impl Locations {
         let is_cluster = store.host_ids(Instant::now()).is_some();
         let options = if is_cluster { options.with_sections(&store) } else { options };
 
+        let has_nodes = store.nodes(&Nodes::default(), Instant::now()).is_some();
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
+        let own = own.map(|own| if has_nodes { own.requiring_writes() } else { own });
         // Only the default scope contains the cluster's name.
         let others = options.locations.iter().map(|location| match options.scope {
             Some(_) => location.clone(),
@@ -83,6 +89,8 @@ impl Locations {
             all: own.map(Arc::new).into_iter().chain(others).collect(),
             assumed: options.assumed,
             options,
+            has_nodes,
+            hides_cluster: AtomicBool::new(false),
             identity: Mutex::default(),
             declared: Mutex::default(),
             server_in_use: Mutex::default(),
@@ -94,6 +102,20 @@ impl Locations {
 
     pub(crate) fn options(&self) -> WatermarkOptions {
         self.options.clone()
+    }
+
+    /// Returns whether the store is a cluster, whose nodes can lose writes in a crash.
+    pub(crate) fn has_nodes(&self) -> bool {
+        self.has_nodes
+    }
+
+    /// Returns whether the store wraps a cluster without forwarding [`Store::cluster`].
+    pub(crate) fn hides_cluster(&self) -> bool {
+        self.hides_cluster.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_hides_cluster(&self) {
+        self.hides_cluster.store(true, Ordering::Relaxed);
     }
 
     /// Returns the store's own table.

@@ -57,6 +57,7 @@ mod silent;
 mod skip_obstacle;
 mod state;
 mod suspension;
+mod undeclared;
 mod unnamed;
 mod verdict;
 mod watch;
@@ -86,5 +87,7 @@ pub use self::report::{
 };
 pub(crate) use self::room::Room;
 pub use self::skip_obstacle::SkipObstacle;
+pub(crate) use self::skip_obstacle::ways_to_allow_keys;
 pub(crate) use self::state::{Announcement, KeyWatermark, WatermarkState};
+pub(crate) use self::undeclared::{hidden_cluster, lost_declaration};
 pub(crate) use self::verdict::Verdict;

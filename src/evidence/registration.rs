@@ -1,19 +1,18 @@
 //! Makes every client of a store use the same watermark store, under the same scope.
 //!
-//! Automatic recovery takes the watermark store's evidence to be complete (S26), so it would
-//! reissue the IDs of a client that keeps its watermarks elsewhere. A store therefore names its
-//! watermark store with a random tag, which that store holds too. The first client to reserve
-//! adds its scope there.
+//! A claim excludes only the clients that claim in the same place (S29). A store therefore names
+//! its watermark store with a random tag, which that database holds too. The first client to
+//! reserve adds its *scope* there, the name under which it keeps the store's watermarks.
 //!
-//! The journal entry with that tag is the *registration*. A *scope* is the name under which a
-//! client keeps the store's watermarks.
+//! The tag is in the declaration, and in a second journal entry, the *registration*. A store that
+//! has only a registration still requires that database, until `lseq init` declares or removes it.
 
 use uuid::Uuid;
 
 use super::declaration::{Access, refused};
 use super::journal::{Choice, Entry, Journal, Kind, name_of};
 use crate::error::Suggestion;
-use crate::runtime::{boxed, lock};
+use crate::runtime::boxed;
 use crate::store::StoreError;
 use crate::store::watermark::crc;
 use crate::values::SequenceName;
@@ -62,23 +61,6 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
-    /// Registers the watermark store under `tag` with this client's scope, unless it is
-    /// registered. Fails if another is.
-    pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
-        // The next reservation checks the outcome, even if this call fails.
-        lock(&self.locations.declared).expire();
-
-        let registration = self.read(Kind::Registration, &Kind::Registration.name()).await?;
-        if registration.is_none_or(|entry| !entry.is_open) {
-            // In this order, an interruption cannot lock out the clients.
-            self.open(Kind::Registered, &name_of(tag), tag).await?;
-            self.open(Kind::Registration, &Kind::Registration.name(), tag).await?;
-        }
-
-        lock(&self.locations.declared).expire();
-        self.check_settings(Access::Reserve).await
-    }
-
     /// Fails if `registration` has another scope than this client's.
     async fn check_scope(self, registration: &SequenceName) -> Result<RegisteredScope, StoreError> {
         let Some(scope) = self.read(Kind::Scope, registration).await? else {
@@ -124,7 +106,7 @@ pub(crate) fn wrong_store() -> StoreError {
     )
 }
 
-fn lost_store() -> StoreError {
+pub(super) fn lost_store() -> StoreError {
     refused(
         "the watermark store has lost its contents, so a crash could cause duplicates",
         format!(

@@ -77,10 +77,15 @@ impl SkipObstacle {
                     Suggestion::Widen { name: name.as_str(), is_ascending }
                 )
             }
-            Self::Keys => format!(
-                "{AVOID_SKIPS}. To accept instead that a crash can repeat their numbers, run {}",
-                Suggestion::AllowUnsafeKeys
-            ),
+            Self::Keys => ways_to_allow_keys(),
         }
     }
+}
+
+/// Says how a cluster that can lose reservations becomes able to issue the numbers of keys.
+pub(crate) fn ways_to_allow_keys() -> String {
+    format!(
+        "{AVOID_SKIPS}. To accept instead that a crash can repeat the numbers of keys, run {}",
+        Suggestion::AllowUnsafeKeys
+    )
 }

@@ -39,10 +39,10 @@ pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
     Access, Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind,
-    WatermarkOptions, WatermarkOrigin, WatermarkReport,
+    WatermarkOptions, WatermarkOrigin, WatermarkReport, hidden_cluster,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed, deadline, lock};
-use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
+use crate::store::{Checked, Nodes, Row, Store, StoreError, StoreFuture, check_wrapped};
 use crate::values::SequenceName;
 
 /// How many buffers of each kind are filled at a time. This leaves SQL connections for callers.
@@ -216,28 +216,24 @@ impl StoreHandle {
         self.0.locations.journal(deadline).check_settings(Access::Read).await
     }
 
-    /// Fails if the store has nodes whose restarts cannot be seen.
-    pub(crate) async fn check_nodes(&self, deadline: Instant) -> Result<(), StoreError> {
-        match self.store().nodes(&Nodes::default(), deadline) {
-            Some(poll) => poll.await.refusal.map_or(Ok(()), Err),
-            None => Ok(()),
+    /// Asks the store's nodes for their status, if it has any. Fails if their restarts cannot be
+    /// seen.
+    pub(crate) async fn poll_nodes(&self, deadline: Instant) -> Result<Nodes, StoreError> {
+        if self.locations().hides_cluster() {
+            return Err(hidden_cluster());
         }
+        let none_known = Nodes::default();
+        let Some(poll) = self.store().nodes(&none_known, deadline) else {
+            return Ok(Nodes::default());
+        };
+        let mut nodes = poll.await;
+        nodes.refusal.take().map_or(Ok(nodes), Err)
     }
 
     /// Returns the store's protection, as of this handle's last check or use of a sequence.
     #[doc(hidden)]
     pub fn declaration(&self) -> Declaration {
         self.0.locations.declaration()
-    }
-
-    /// Makes clients that start from now on use this handle's watermark store, and fails if the
-    /// store requires another.
-    #[doc(hidden)]
-    pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
-        let (rng, deadline) = self.begin(timeout).await?;
-        let journal = self.0.locations.journal(deadline);
-        let tag = rng.attempt()?;
-        self.retry_read(&rng, deadline, || Box::pin(journal.register_with_scope(tag))).await
     }
 
     /// Returns whether the [declaration](Self::declaration) names a watermark store at `url`.
@@ -363,7 +359,12 @@ impl StoreHandle {
             return Ok(());
         }
 
-        match store.check(deadline).await {
+        let Checked { result, hides_cluster } = check_wrapped(&**store, deadline).await;
+        if hides_cluster {
+            self.locations().set_hides_cluster();
+        }
+
+        match result {
             // Tables that have lost data are usable if ranges are claimed, since clients then
             // repair them (S30).
             Err(error) if error.is_data_loss() && self.has_independent_store() => {

@@ -26,7 +26,7 @@ impl Task {
 impl StoreHandle {
     /// Returns the guard, and makes it watch the nodes if the store requires that (S32).
     pub(crate) fn active_guard(&self, entropy: &Arc<dyn Entropy>) -> &Guard {
-        if self.guard().is_declared() {
+        if self.guard().skips() {
             self.start_recovery(entropy);
         }
         self.guard()

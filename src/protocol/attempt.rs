@@ -17,7 +17,7 @@ use super::contention::is_congestion;
 use super::pending::Pending;
 use super::protection::Protection;
 use super::turn::Turn;
-use super::{Protocol, Retry, Verify, hinted};
+use super::{Protocol, Retry, hinted};
 use crate::error::Error;
 use crate::evidence::Ownership;
 use crate::handle::WriteOrder;
@@ -89,19 +89,13 @@ impl Protocol {
             return Ok(Attempt::ReadAgain);
         }
 
-        // The write also succeeds on a dropped sequence, so the row must be read. Unless every
-        // write is to be verified, a quorum read suffices if it shows the sequence in service.
-        let needs_serial_read =
-            self.verify == Verify::Always || !self.is_in_service(old, retry.deadline).await;
-        if needs_serial_read {
-            let parent = self.confirm_parent(retry.deadline);
-            let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
-            let confirmed = own.and_then(|ownership| parent.map(|()| ownership));
-            if confirmed.inspect_err(|error| self.count_if_unknown(error))? == Ownership::Burned {
-                return Ok(Attempt::ReadAgain);
-            }
+        // The write also succeeds on a dropped sequence, which this read notices too (S27).
+        let parent = self.confirm_parent(retry.deadline);
+        let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
+        let confirmed = own.and_then(|ownership| parent.map(|()| ownership));
+        if confirmed.inspect_err(|error| self.count_if_unknown(error))? == Ownership::Burned {
+            return Ok(Attempt::ReadAgain);
         }
-
         Ok(Attempt::Ours)
     }
 

@@ -49,13 +49,6 @@ impl Protocol {
         Ok(ownership)
     }
 
-    /// Returns whether a quorum read shows that the sequence of `row` has not been dropped. The
-    /// write's condition does not test that, so every client must read after it (S27).
-    pub(super) async fn is_in_service(&self, row: &Row, deadline: Instant) -> bool {
-        let found = self.read_quorum(deadline).await;
-        found.is_some_and(|found| !found.retired && found.created == row.created)
-    }
-
     /// Reads the row without consensus. Returns `None` if a serial read is needed instead.
     pub(super) async fn read_quorum(&self, deadline: Instant) -> Option<Row> {
         let read = timeout(QUORUM_READ_TIMEOUT, self.store.read_quorum(self.name(), deadline));

@@ -103,6 +103,11 @@ impl Protocol {
     pub(crate) async fn create(&self, row: Row, deadline: Instant) -> Result<Option<Row>, Error> {
         self.check_store_not_moved(deadline).await?;
 
+        // S32: the sequence may be missing because the store has just been truncated.
+        let journal = self.locations.journal(deadline);
+        let retry = &mut Retry::until(deadline);
+        self.retry_locations(retry, || Box::pin(journal.check_declared_now())).await?;
+
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let mut evidence = self.attribute(evidence, Some(&row), Opened::NotYet, deadline).await?;

@@ -53,7 +53,7 @@
 //! | S4 | The row never moves backward; a client that sees it do so stops | `handle/sequence_state.rs` |
 //! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `handle/sequence_state.rs` |
 //! | S6 | A sequence is created once, and its row is never deleted | `create.rs` |
-//! | S7 | A read confirms every applied write, unless the application opts out | `confirm.rs` |
+//! | S7 | A read confirms every applied write | `confirm.rs` |
 //! | S8 | The driver never retries or downgrades consistency | `store/cql/statements.rs` |
 //! | S9 | All writes are conditional, and partial rows are rejected | `store/cql/` |
 //! | S10 | A definition is immutable, except that its bounds can be widened, and is never assumed | `values/definition.rs`, `partial.rs`, `handle/sequence_state.rs` |
@@ -125,7 +125,6 @@ pub(crate) use self::replicas::{Answer, IfDown};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
-pub use self::state::Verify;
 use self::turn::Turn;
 use crate::error::Error;
 use crate::runtime::boxed;

@@ -13,7 +13,6 @@ use uuid::Uuid;
 use super::retry::halfway_to;
 use super::{Protocol, Retry};
 use crate::error::Error;
-use crate::evidence::Method;
 use crate::runtime::boxed;
 use crate::store::{DurableWatermark, Replicas, Row, StoreError};
 
@@ -44,9 +43,7 @@ impl Protocol {
     /// Returns the replicas that must confirm a loss. A client that continues from a watermark
     /// store needs none, because that database knows every ID.
     pub(super) fn replicas_to_ask(&self) -> Option<&dyn Replicas> {
-        let has_complete_evidence =
-            self.locations.claims() || self.handle.guard().due_method() == Some(Method::Evidence);
-        self.store.replicas().filter(|_| !has_complete_evidence)
+        self.store.replicas().filter(|_| !self.locations.claims())
     }
 
     pub(crate) fn asks_all_replicas(&self) -> bool {

@@ -22,7 +22,6 @@ pub(crate) struct Protocol {
     pub(crate) locations: Arc<Locations>,
     pub(crate) handle: StoreHandle,
     pub(crate) rng: ClientRng,
-    pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
     pub(crate) outage: Arc<OutageTracker>,
     pub(super) contention: Contention,
@@ -39,34 +38,13 @@ pub(crate) struct Protocol {
     pub(crate) defers_watermarks: bool,
 }
 
-/// Whether an applied write is confirmed by a read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Verify {
-    /// Confirm every write with a serial read, which detects an unconditional write or a loss
-    /// before any of the new IDs is issued.
-    #[default]
-    Always,
-    /// Read the row serially only after an unknown outcome. Otherwise a cheaper read without
-    /// consensus checks only that the sequence has not been dropped or moved.
-    ///
-    /// **An unconditional write to the row, or a replica that loses data, then causes undetected
-    /// duplicates.** Use this only where neither can happen.
-    OnDoubt,
-}
-
 impl Protocol {
-    pub(crate) fn new(
-        store: &StoreHandle,
-        name: &SequenceName,
-        rng: ClientRng,
-        verify: Verify,
-    ) -> Self {
+    pub(crate) fn new(store: &StoreHandle, name: &SequenceName, rng: ClientRng) -> Self {
         let (state, records) = store.track(name);
-        Self { verify, records, ..Self::with_state(store, state, rng) }
+        Self { records, ..Self::with_state(store, state, rng) }
     }
 
-    /// Creates a protocol that confirms every write and keeps no reservation records.
+    /// Creates a protocol that keeps no reservation records.
     fn with_state(store: &StoreHandle, state: Arc<SequenceState>, rng: ClientRng) -> Self {
         Self {
             store: store.store().clone(),
@@ -75,7 +53,6 @@ impl Protocol {
             locations: store.locations().clone(),
             handle: store.clone(),
             rng,
-            verify: Verify::Always,
             outage: Arc::default(),
             contention: Contention::default(),
             counts: Counts::default(),

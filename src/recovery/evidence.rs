@@ -352,7 +352,7 @@ async fn read(
         has_key_values: false,
         has_saved_keys: false,
         are_keys_independent: false,
-        declaration: Declaration::None,
+        declaration: Declaration::Off,
         applicable,
     };
     add_move(catalog, &mut evidence, options).await?;

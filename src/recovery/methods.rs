@@ -1,13 +1,10 @@
 //! The released methods that recovery adds to the types of lower layers.
 
 use super::{
-    Evidence, Inventory, KeyRecovery, KeyValues, Plan, RecoveryOptions, apply, automatic, evidence,
-    inventory,
+    Evidence, Inventory, KeyRecovery, KeyValues, Plan, RecoveryOptions, apply, evidence, inventory,
 };
 use crate::catalog::{Catalog, to_name};
 use crate::error::Error;
-use crate::evidence::Method;
-use crate::protocol::Follower;
 use crate::store::NoticeKind;
 use crate::values::{InvalidName, SequenceName};
 
@@ -35,7 +32,7 @@ impl Catalog {
         evidence::gather(self, name.clone(), &options).await
     }
 
-    /// Asks each [`Follower`] of the store to check a sequence, and to publish
+    /// Asks each follower of the store to check a sequence, and to publish
     /// what it knows if the row is behind (S19). Allow them 5 seconds before planning a recovery.
     ///
     /// # Errors
@@ -116,25 +113,5 @@ impl Catalog {
         let catalog = self.on_fresh_handle();
         let plan = catalog.plan_recovery(name, &options).await?;
         KeyRecovery::new(catalog, plan, &options, values, &mut on_progress).await
-    }
-}
-
-impl Follower {
-    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
-    ///
-    /// If `lseq init` has declared a protection for the store, that one applies. Otherwise, with a
-    /// [watermark store](crate::store::WatermarkOptions::independent), sequences and keys
-    /// continue from its watermarks, and clients that start without it are refused. Without one,
-    /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
-    /// have lost writes. A generator that has stopped in the meantime
-    /// [can be reopened](crate::Sequence::can_reopen). See
-    /// `docs/reference/without-protection.md` for the conditions.
-    ///
-    /// Call this before opening sequences. The recovery runs in a task of its own until the
-    /// follower is dropped, and reservations through this handle can fail after that.
-    pub fn auto_recover(self) -> Self {
-        let has_evidence = self.store.has_independent_store();
-        self.store.guard().opt_in(if has_evidence { Method::Evidence } else { Method::Skip });
-        automatic::recover_if_declared(self)
     }
 }

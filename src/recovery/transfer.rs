@@ -2,7 +2,7 @@
 //!
 //! A sequence is never in service in both stores. Each step can be repeated:
 //!
-//! 1. Give the target the source's protection and watermark store.
+//! 1. Give the target a protection, and the source's watermark store.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and record there that it must not be revived yet.
 //! 3. Lock the source for this target, so that no move to another one proceeds.
@@ -22,11 +22,13 @@ use super::move_lock::{self, Lock};
 use super::reconcile::reconcile;
 use super::run::Servers;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped};
+use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
     Advance, Catalog, Operation, blocked, changed, clones, dropping, inventory, moves, skipping,
 };
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Entry, Kind, Repair, WatermarkKind, refused};
+use crate::handle::StoreHandle;
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -139,18 +141,51 @@ impl<I: Input> Transfer<I> {
         self.sequences.iter().filter(|sequence| !sequence.is_done).collect()
     }
 
-    /// Gives the target the source's protection and watermark store.
+    /// Gives the target a protection, unless it has one that suits the sequences.
     async fn protect_target(&self, target: &Catalog) -> Result<(), Error> {
-        let declaration = self.source.store.declaration();
-        if declaration != Declaration::None && !target.store.locations().claims() {
-            super::declare(target, declaration).await?;
-        }
-
-        if self.needs_independent_store().await? {
-            let id = target.begin().await?.0.attempt()?;
-            target.with_journal(|journal| journal.register_with_scope(id)).await?;
+        let current = read_protection(target).await?;
+        let next = self.target_protection(&target.store, current).await?;
+        if current != Some(next) {
+            super::declare(target, next).await?;
         }
         Ok(())
+    }
+
+    /// Fails if the sequences could not be used in a `target` whose protection is `current`.
+    /// Otherwise returns the protection that the move gives it. The target need not be initialized.
+    pub async fn target_protection(
+        &self,
+        target: &StoreHandle,
+        current: Option<Declaration>,
+    ) -> Result<Declaration, Error> {
+        self.source.check_settings(Access::Read).await?;
+        let watermark_store = self.source.store.locations().independent_store();
+        let can_claim = watermark_store.is_some_and(|store| store.claims().is_some());
+
+        let mut next = current.unwrap_or(Declaration::default_for_cluster(can_claim));
+        if self.needs_independent_store().await? {
+            next = Declaration::Independent;
+        } else if next == Declaration::SKIP && self.source.store.guard().skips() {
+            // The operator's consent to unsafe keys moves with them.
+            next = self.source.store.declaration();
+        }
+
+        if current != Some(next) && matches!(next, Declaration::Skip { .. }) {
+            watch_nodes(target, self.source.timeout).await?;
+        }
+        if let Some(name) = first_per_key(&self.source).await?
+            && refuses_keys(target, next, self.source.timeout).await?
+        {
+            let message = format!(
+                "a crash of the target could repeat the numbers of the keys of `{name}`, so nothing \
+                 was moved"
+            );
+            let hint = "use a watermark store, or set `commitlog_sync: batch` on every node of the \
+                target. To accept the risk instead, first run the `init` command on the target \
+                with --allow-unsafe-keys";
+            return Err(target.refused(refused(message, hint)));
+        }
+        Ok(next)
     }
 
     /// Creates the sequences in the target as dropped, so that no client can create them there.
@@ -265,6 +300,10 @@ impl<I: Input> Transfer<I> {
             let message = "the source requires a watermark store, but the target has none";
             let hint = "nothing was moved; give the target the same watermark options";
             return Err(target.store.refused(refused(message, hint)));
+        }
+
+        if let Some(target) = target {
+            self.target_protection(&target.store, read_protection(target).await?).await?;
         }
 
         self.find_sequences(target, tag).await?;

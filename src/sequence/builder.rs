@@ -15,10 +15,10 @@ use super::generator::{Generator, Policy};
 use super::outage_buffer::OutageBuffer;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
 use crate::catalog::creation::Creation;
-use crate::catalog::{Catalog, columns, skipping};
+use crate::catalog::{Catalog, columns, protection, skipping};
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
-use crate::protocol::{Protocol, Verify};
+use crate::protocol::Protocol;
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, boxed, deadline};
 use crate::store::Row;
@@ -43,7 +43,6 @@ pub struct SequenceBuilder {
     ahead: Duration,
     timeout: Duration,
     room_wait: Duration,
-    verify: Verify,
     max_jump: Option<u64>,
     not_below: Option<i64>,
     expected: Option<Definition>,
@@ -87,7 +86,6 @@ impl SequenceBuilder {
             ahead: MIN_LOOKAHEAD,
             timeout: TIMEOUT,
             room_wait: Duration::ZERO,
-            verify: Verify::default(),
             max_jump: None,
             not_below: None,
             expected: None,
@@ -217,13 +215,6 @@ impl SequenceBuilder {
         self
     }
 
-    /// Sets when reservations are confirmed by a read. Defaults to [`Verify::Always`];
-    /// [`Verify::OnDoubt`] risks undetected duplicates.
-    pub fn verify(mut self, verify: Verify) -> Self {
-        self.verify = verify;
-        self
-    }
-
     /// Allows a single call to consume up to `ids` IDs.
     ///
     /// By default, a call fails with [`Error::JumpTooFar`] if it would consume more than both
@@ -321,7 +312,7 @@ impl SequenceBuilder {
         self.try_open().await
     }
 
-    fn catalog(&self) -> Catalog {
+    pub(super) fn catalog(&self) -> Catalog {
         Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) }.timeout(self.timeout)
     }
 
@@ -329,9 +320,11 @@ impl SequenceBuilder {
     async fn try_open(&self) -> Result<Sequence, Error> {
         let deadline = deadline(self.timeout)?;
 
+        let catalog = self.catalog();
+        protection::check_declared(&catalog).await?;
+
         // Until a skip is done, the row may be behind its watermarks (S25).
-        let admission = skipping::enter_for(&self.catalog(), self.name.as_ref().ok()).await?;
-        self.store.guard().warn_if_unprotected();
+        let admission = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
 
         let deadline = deadline + admission.delay;
         let location = self.store.location_arc();
@@ -372,7 +365,7 @@ impl SequenceBuilder {
         let name = self.name.clone()?;
         let rng = self.rng()?;
         self.store.check(&rng, deadline).await?;
-        Ok(Protocol::new(&self.store, &name, rng, self.verify))
+        Ok(Protocol::new(&self.store, &name, rng))
     }
 
     pub(super) fn policy(&self) -> Result<Policy, Error> {

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
 use super::demand::Sample;
 use super::generator::Generator;
-use crate::evidence::{MARGIN_IDS, Room};
+use crate::evidence::Room;
 use crate::runtime::{Tag, boxed, lock};
 use crate::store::{Record, RecordKind, RecordPage, day};
 
@@ -24,8 +24,6 @@ const MIN_RATE: f64 = 1.0;
 /// A generator may burn 1% of the remaining IDs for each day that it has been open. However often
 /// its process restarts, buffers then cost no more than that.
 const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
-/// Twice the time for which a default Cassandra node can lose an acknowledged write.
-const LOSS_WINDOW: Duration = Duration::from_secs(30);
 /// The highest rate in IDs per second that a default Cassandra cluster sustains within the margin.
 const MAX_RATE_WITHIN_MARGIN: f64 = 50_000.0;
 /// How long a buffer may stay too short before each warning.
@@ -56,8 +54,6 @@ struct State {
     largest_block: u64,
     /// The row's value at the last search for that block.
     searched: Option<i64>,
-    /// When the last block was added.
-    added: Option<Instant>,
     /// The IDs that writes with an unknown outcome may have burned.
     in_doubt: u64,
     /// When the buffer last covered its time, or was last reported for not doing so.
@@ -73,7 +69,6 @@ impl OutageBuffer {
             ids_per_second: 0.0,
             largest_block: 0,
             searched: None,
-            added: None,
             in_doubt: 0,
             reviewed: opened,
         };
@@ -156,19 +151,7 @@ impl OutageBuffer {
 
         // Add half as much again, so that reservations are rare.
         let missing = needed.saturating_add(needed / 2).min(limit) - statistics.buffered;
-        missing.min(self.crash_limit(generator)).min(*self.sizes.end())
-    }
-
-    /// Returns the largest block that may be added now, given that a crash could lose it.
-    fn crash_limit(&self, generator: &Generator) -> u64 {
-        if !generator.protocol.handle.guard().skips_without_waiting() {
-            return u64::MAX;
-        }
-
-        // What all servers reserve just before a crash must stay within the margin that the
-        // sequence then skips (S25).
-        let is_due = lock(&self.state).added.is_none_or(|at| at.elapsed() >= LOSS_WINDOW);
-        if is_due { MARGIN_IDS / 10 } else { 0 }
+        missing.min(*self.sizes.end())
     }
 }
 
@@ -252,7 +235,6 @@ impl Generator {
         self.refill(permit, &Fixed(ids), deadline).await;
 
         let state = &mut *lock(&buffer.state);
-        state.added = Some(Instant::now());
         let possibly_burned = ids.saturating_mul(unknown_outcomes() - unknown_before);
         state.in_doubt = in_doubt.saturating_add(possibly_burned);
     }

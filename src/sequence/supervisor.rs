@@ -16,7 +16,7 @@ use super::generator::Generator;
 use super::{Sequence, SequenceBuilder};
 use crate::error::{Error, Stop, parent_of};
 use crate::handle::{SequenceState, StoreHandle};
-use crate::protocol::{Follower, Parent, Protocol, Verify};
+use crate::protocol::{Follower, Parent, Protocol};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
 use crate::values::SequenceName;
@@ -238,7 +238,7 @@ pub(super) fn reopen_parent(store: &StoreHandle, parent: &Parent) -> Option<Arc<
         return None;
     }
 
-    let protocol = Protocol::new(store, old.name(), old.rng.clone(), Verify::Always);
+    let protocol = Protocol::new(store, old.name(), old.rng.clone());
     // If the name now belongs to an ordinary sequence, this one stays stopped.
     Parent::from_state(protocol).ok().map(Arc::new)
 }

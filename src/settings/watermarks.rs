@@ -120,6 +120,35 @@ impl Independent {
         Self::sql(&url, fallback, config).map(Some)
     }
 
+    /// Returns whether clients can claim ranges in this database, which a second cluster cannot do.
+    pub fn can_claim(&self) -> bool {
+        !matches!(self, Self::Store(other) if other.file().is_none())
+    }
+
+    /// Creates the database's table or file, unless it exists.
+    #[cfg(feature = "cassandra")]
+    pub(crate) async fn create(&self, timeout: Duration) -> Result<(), Error> {
+        match self {
+            Self::Store(other) => {
+                Settings { creates: true, ..*other.clone() }.connect_alone(timeout).await.map(drop)
+            }
+            #[cfg(any(feature = "mysql", feature = "postgres"))]
+            Self::Sql(database) => {
+                let deadline = crate::runtime::deadline(timeout)?;
+                let create = async {
+                    if !database.has_table(deadline).await? {
+                        // Clients may be using a table in another schema, which `lseq init` finds.
+                        database.other_schemas(deadline).await?.check_none()?;
+                        database.create_table(deadline).await?;
+                    }
+                    Ok(())
+                };
+                let location = database.watermark_location().into();
+                create.await.map_err(|error| Error::from_read_error(location, timeout, error))
+            }
+        }
+    }
+
     /// Returns this database as a location for the watermarks of `store`.
     #[boxed]
     pub async fn connect(

@@ -15,6 +15,7 @@
 //   one instance. Each lineage has its own watermark.
 
 mod address;
+mod cluster;
 #[cfg(feature = "cassandra")]
 pub mod cql;
 mod key_row;
@@ -36,7 +37,6 @@ mod waiting_list;
 pub(crate) mod watermark;
 
 use std::any::Any;
-use std::collections::BTreeSet;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -46,6 +46,10 @@ use uuid::Uuid;
 
 #[doc(hidden)]
 pub use self::address::address;
+pub use self::cluster::Cluster;
+pub(crate) use self::cluster::{Checked, check_wrapped};
+#[doc(hidden)]
+pub use self::cluster::{ClusterBackend, ProtectionNote};
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 #[doc(hidden)]
 pub use self::nodes::{NodeStatus, Nodes, Silence};
@@ -74,7 +78,6 @@ pub use crate::evidence::{
     WatermarkReport,
 };
 pub use crate::handle::StoreHandle;
-use crate::runtime::BoxFuture;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// The future returned by [`Store`] methods. It is boxed so that a store can be a trait object.
@@ -172,19 +175,6 @@ pub trait Store: Any + Send + Sync {
         row: &'a Row,
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Swapped>> {
-        #[expect(deprecated, reason = "existing stores may implement only the old name")]
-        self.bear(name, row, deadline)
-    }
-
-    /// The old name of [`create_at_once`](Self::create_at_once), for stores that implement it.
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `create_at_once`")]
-    fn bear<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        row: &'a Row,
-        deadline: Instant,
-    ) -> Option<StoreFuture<'a, Swapped>> {
         let _ = (name, row, deadline);
         None
     }
@@ -260,8 +250,8 @@ pub trait Store: Any + Send + Sync {
 
     /// Returns this store's own storage for durable watermarks, or `None` if it has none.
     ///
-    /// A wrapper must forward this method, `identity` and `notices`, or it disables the inner
-    /// store's rollback protection.
+    /// A wrapper must forward this method, `identity`, `notices` and `cluster`, or it disables the
+    /// inner store's protection against lost writes.
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         None
     }
@@ -273,31 +263,11 @@ pub trait Store: Any + Send + Sync {
         Box::pin(std::future::ready(Ok(StoreIdentity::new(self.location(), Uuid::nil()))))
     }
 
-    /// Asks each node for its status, or returns `None` if the store has no nodes that could lose
-    /// writes in a crash (S24). `previous` is the result of the last call.
-    #[doc(hidden)]
-    fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
-        let _ = (previous, deadline);
-        None
-    }
-
-    /// Returns the host IDs of the cluster, as far as they are known, or `None` if the store is not
-    /// a cluster (S41). This is called for every reservation, so it should rarely send a request.
-    #[doc(hidden)]
-    fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
-        let _ = deadline;
-        None
-    }
-
-    /// Returns the store's replicas, or `None` if every read sees all of its data (S37).
-    #[doc(hidden)]
-    fn replicas(&self) -> Option<&dyn Replicas> {
-        None
-    }
-
-    /// Returns the waiting list, or `None` if clients that contend for a row back off at random.
-    #[doc(hidden)]
-    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+    /// Returns the store's access to its cluster, or `None` if it has no nodes.
+    ///
+    /// Only `CqlStore` has one. A wrapper around that store must forward this method, because
+    /// clients cannot skip ahead without it, and so refuse to reserve.
+    fn cluster(&self) -> Option<Cluster<'_>> {
         None
     }
 

@@ -35,7 +35,7 @@ impl Site {
         } else {
             site.options = Databases::undeclared().options();
         }
-        if declaration != Declaration::None {
+        if declaration != Declaration::Off {
             declare(&site.operator(), declaration).await.unwrap();
         }
 
@@ -142,7 +142,7 @@ async fn s20_opening_during_an_automatic_recovery_is_retryable() {
 
 #[tokio::test(start_paused = true)]
 async fn s14_s20_a_stop_lasts_until_an_operator_recovers_and_keeps_the_floor() {
-    let (site, client) = Site::start(Declaration::None).await;
+    let (site, client) = Site::start(Declaration::Off).await;
     let sequence = client.sequence("orders").await.unwrap();
     sequence.reserve(100).await.unwrap();
     sequence.observe(90_000).unwrap();
@@ -172,7 +172,7 @@ async fn s20_a_call_waits_while_a_recovered_sequence_is_opened_again() {
             Some(&self.0)
         }
     }
-    let (site, _) = Site::start(Declaration::None).await;
+    let (site, _) = Site::start(Declaration::Off).await;
     let client =
         Client::from_handle(Intercepted(Slow(site.store.memory.clone())).into()).await.unwrap();
     let sequence = client.sequence("orders").await.unwrap();
@@ -214,7 +214,7 @@ async fn s27_a_drop_is_not_reported_as_a_recovery() {
 
 #[tokio::test(start_paused = true)]
 async fn s10_a_sequence_does_not_continue_under_an_unexpected_definition() {
-    let (site, client) = Site::start(Declaration::None).await;
+    let (site, client) = Site::start(Declaration::Off).await;
     let sequence = client.sequence("orders").expect(Definition::default()).await.unwrap();
     site.operator().drop("orders").await.unwrap();
     settle().await;
@@ -243,7 +243,7 @@ async fn s32_a_client_without_the_independent_store_is_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_closes_recovered_sequences_and_records_their_ids() {
-    let (site, client) = Site::start(Declaration::None).await;
+    let (site, client) = Site::start(Declaration::Off).await;
     let (sequence, tickets) =
         (client.sequence("orders").await.unwrap(), client.per_key("tickets").await.unwrap());
     sequence.reserve(100).await.unwrap();

@@ -369,7 +369,7 @@ async fn s32_a_running_client_obeys_each_new_declaration() {
     site.restart();
     assert!(sequence.reserve(1).await.unwrap().first() > 6_000_001);
 
-    declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), Declaration::Off).await.unwrap();
     site.polls.store(0, Relaxed);
     sleep(MINUTE).await;
     sequence.reserve(1).await.unwrap();
@@ -552,7 +552,7 @@ async fn s33_a_recovery_succeeds_only_if_no_crash_has_undone_it() {
 async fn s32_a_due_skip_precedes_another_protection() {
     let site = declared().await;
     site.restart();
-    declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), Declaration::Off).await.unwrap();
     assert_eq!(alloc(&site, 1).await, (1_000_001, 0));
 }
 

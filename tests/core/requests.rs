@@ -65,7 +65,7 @@ async fn s29_with_claims_an_id_costs_a_write_a_read_and_a_claim() {
 
 #[tokio::test(start_paused = true)]
 async fn s17_s18_without_claims_an_id_also_reads_and_raises_its_watermark() {
-    for declaration in [Declaration::None, SKIP] {
+    for declaration in [Declaration::Off, SKIP] {
         assert_eq!(costs(declaration).await, [(4, [6, 0]), (4, [7, 0]), (5, [9, 0])]);
     }
 }
@@ -73,7 +73,7 @@ async fn s17_s18_without_claims_an_id_also_reads_and_raises_its_watermark() {
 #[tokio::test(start_paused = true)]
 async fn a_new_process_reads_little_before_its_first_range() {
     let mut found = Vec::new();
-    for declaration in [Declaration::Independent, Declaration::None, SKIP] {
+    for declaration in [Declaration::Independent, Declaration::Off, SKIP] {
         let databases = distant_databases(declaration).await;
         let first_range = async || {
             let sequence = Sequence::open(&connect(&databases, declaration), "strict").await;

@@ -1,10 +1,9 @@
 //! `lseq create`
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
-use lamport_seq::__private::{Declaration, SkipObstacle, Suggestion};
+use lamport_seq::__private::{SkipObstacle, Suggestion};
 use lamport_seq::{Advance, Definition, Error, SequenceName};
 use serde_json::json;
 
@@ -14,9 +13,6 @@ use crate::definition::{self, DefinitionArgs};
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 use crate::skip_obstacles;
-
-/// How long a warning may wait for the settings of a node that is down.
-const SETTINGS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Create a sequence
 ///
@@ -87,9 +83,6 @@ impl Args {
         let printed =
             done.iter().try_for_each(|created| show(created, definition, context.printer));
         warn_of_obstacles(&done, context, &connection);
-        if done.iter().any(|created| created.is_new) {
-            warn_if_unprotected(context, &connection);
-        }
 
         if let Some(error) = failure {
             context.printer.important_warning(&format!(
@@ -189,20 +182,6 @@ fn warn_of_obstacles(sequences: &[Created], context: &Context, connection: &Conn
         })
         .collect();
     skip_obstacles::warn_of(context, connection, &obstacles);
-}
-
-/// Warns if the store has no protection, although a crash of its cluster can lose writes.
-pub(super) fn warn_if_unprotected(context: &Context, connection: &Connection) {
-    let catalog = connection.client().catalog().timeout(connection.timeout().min(SETTINGS_TIMEOUT));
-    if matches!(connection.wait(admin::read_protection(&catalog)), Ok(Declaration::None))
-        && connection.wait(admin::can_lose_reservations(&catalog))
-    {
-        context.printer.warning(&format!(
-            "the store has no protection, so a crash can cause duplicate IDs; run {}, or see \
-             docs/guarantee.md for the alternative",
-            Suggestion::Protect
-        ));
-    }
 }
 
 fn show(created: &Created, definition: Definition, printer: Printer) -> Result<(), OutputError> {

@@ -17,12 +17,11 @@ use std::time::Duration;
 
 use lamport_seq::__private::settings::{Settings, Watermarks};
 use lamport_seq::__private::{Suggestion, admin};
-use lamport_seq::Error;
-use lamport_seq::store::cql::{Replication, Schema, SchemaPlan};
+use lamport_seq::store::cql::{Replication, SchemaPlan, TableSchema};
+use lamport_seq::{Error, StoreHandle};
 use lamport_seq_doctor::{Finding, before_use};
 use serde_json::json;
 
-use self::advice::Readiness;
 use self::next_step::NextStep;
 use self::protection::{ProtectionArgs, Request};
 use crate::connection::{self, IfMissing};
@@ -37,21 +36,22 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Set up a store, or repair it from its watermark store
 ///
-/// Creates the keyspace and tables, or the SQLite file, and sets the protection. If the store or
-/// its watermark store has lost writes, restores them from the other, and reports that.
+/// Creates the keyspace and tables, or the SQLite file. A cluster that has no protection gets
+/// `independent` if a watermark store is set, and otherwise `skip-ahead`. If the store or its
+/// watermark store has lost writes, restores them from the other, and reports that.
 ///
 /// Prints a summary; -v also prints each CQL statement. Safe to repeat: existing objects are left
 /// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
-/// without that database are then refused. `--watermark-store off --protection skip-ahead` lifts
-/// this requirement. Clients can keep running while you add, replace or remove that database;
+/// without that database are then refused. `--watermark-store off` lifts this requirement.
+/// Clients can keep running while you add, replace or remove that database;
 /// restart them afterward, as docs/guides/operations.md describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
-  lseq init --store cassandra://10.0.0.1/ids --rf 3 --protection skip-ahead
+  lseq init --store cassandra://10.0.0.1/ids --rf 3
   lseq init --store cassandra://10.0.0.1/ids --rf 3 --watermark-store postgres://lseq@db/ids
 
 With --json:
@@ -140,7 +140,8 @@ impl Args {
             None => request,
         };
 
-        let next_step = if request.is_empty() {
+        // Only a cluster needs a protection that the operator has not asked for.
+        let next_step = if request.is_empty() && settings.file().is_some() {
             found.next_step
         } else {
             self.protect(context, &settings, &request, &found)?
@@ -196,14 +197,11 @@ impl Args {
         } else if found.was_initialized {
             preview::of_change(context, settings, request)?;
         } else {
-            preview::of_new_store(context, request);
+            preview::of_new_store(context, settings, request);
         }
 
-        match advice::on_protection(context, settings, &found.findings, request, self.dry_run) {
-            // The warning has said what to do. A removal needs its restart in any case.
-            Readiness::NeedsProtection if !request.is_removal => Ok(None),
-            _ => Ok(next_step),
-        }
+        advice::on_protection(context, settings, &found.findings, request, self.dry_run);
+        Ok(next_step)
     }
 
     /// Initializes a SQLite store at `path`, and prints whether the file was created.
@@ -246,7 +244,7 @@ impl Args {
     ) -> anyhow::Result<Found> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = connection::cluster(&runner, settings)?;
-        let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
+        let schema = runner.wait(TableSchema::inspect(&store, runner.remaining()))?;
 
         let replication = self.replication.get();
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {
@@ -266,26 +264,26 @@ impl Args {
         let planned = makes_keyspace(&plan).then_some(planned);
         let findings = runner.wait(before_use(&store, planned, runner.remaining()))?;
 
-        let applied = self.apply(context, &runner, &schema, &plan);
+        let handle = StoreHandle::new(store);
+        let protection = request.of_new_cluster();
+        runner.wait(admin::check_new_store(&handle, &plan, protection, runner.remaining()))?;
 
-        // Warn about a missing protection first, because it matters most. The warning is not needed
-        // if this command is about to change the protection.
-        let readiness = if applied.is_ok() && request.is_empty() {
-            advice::on_protection(context, settings, &findings, request, self.dry_run)
-        } else {
-            Readiness::Ready
-        };
-        // Print the other findings before returning an error, because they may explain it.
+        let applied = self.apply(context, &runner, &schema, &plan);
+        // Print the findings before returning an error, because they may explain it.
         advice::on_cluster(context, &findings);
         plan.notes().iter().for_each(|note| context.printer.note(note));
         applied?;
 
-        self.note_if_unchanged(context, &plan, request);
+        self.note_if_unchanged(context, &plan);
         let was_initialized = plan.statements().next().is_none();
-        let needs_check = !was_initialized && readiness == Readiness::Ready;
         let is_new = makes_keyspace(&plan);
         let check = if is_new { NextStep::CheckNewStore } else { NextStep::CheckStore };
-        Ok(Found { was_initialized, findings, is_new, next_step: needs_check.then_some(check) })
+        Ok(Found {
+            was_initialized,
+            findings,
+            is_new,
+            next_step: (!was_initialized).then_some(check),
+        })
     }
 
     /// Runs the statements of `plan` and prints a summary. A dry run only prints the statements.
@@ -293,7 +291,7 @@ impl Args {
         &self,
         context: &Context,
         runner: &Runner,
-        schema: &Schema,
+        schema: &TableSchema,
         plan: &SchemaPlan,
     ) -> anyhow::Result<()> {
         let printer = context.printer;
@@ -311,7 +309,7 @@ impl Args {
         if self.dry_run {
             plan.statements().for_each(&mut print);
         } else {
-            let applied = runner.wait(schema.apply(plan, runner.remaining(), &mut print));
+            let applied = runner.wait(schema.create(plan, runner.remaining(), &mut print));
             let adopted = applied.map_err(unfinished)?;
             // Standard output stays empty if there was nothing to do, and --json has no summary.
             if !is_empty && !printer.is_json() {
@@ -325,16 +323,11 @@ impl Args {
         super::check_output(output, !self.dry_run)
     }
 
-    fn note_if_unchanged(&self, context: &Context, plan: &SchemaPlan, request: &Request) {
-        let printer = context.printer;
-        let is_empty = plan.statements().next().is_none();
-
-        if is_empty && !request.is_empty() {
-            printer.note("the schema is up to date");
-        } else if is_empty {
-            printer.note("the schema is up to date; nothing was changed");
+    fn note_if_unchanged(&self, context: &Context, plan: &SchemaPlan) {
+        if plan.statements().next().is_none() {
+            context.printer.note("the schema is up to date");
         } else if self.dry_run {
-            printer.note("nothing was changed: this was a dry run");
+            context.printer.note("nothing was changed: this was a dry run");
         }
     }
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use lamport_seq::__private::settings::{self, Settings};
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::Error;
 use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
-use lamport_seq::store::cql::{CqlOptions, Schema, SchemaPlan};
+use lamport_seq::store::cql::{CqlOptions, SchemaPlan, TableSchema};
+use lamport_seq::{Error, StoreHandle};
 use serde_json::json;
 
 use super::init::{self, ReplicationArgs};
@@ -23,8 +23,9 @@ use crate::{duration, lost_writes};
 
 /// Move all sequences and keys to another store
 ///
-/// Initializes the target, drops every sequence in this store so that its clients stop, and
-/// continues each sequence and key in the target without a gap. Dropped sequences stay dropped.
+/// Initializes and protects the target as `lseq init` does, drops every sequence in this store so
+/// that its clients stop, and continues each sequence and key in the target without a gap. Dropped
+/// sequences stay dropped.
 /// Leases and reservation records are not moved. Changes nothing without --execute. After an
 /// interruption, run the same command again.
 ///
@@ -56,6 +57,8 @@ pub(crate) struct Args {
     wait: Option<Duration>,
 }
 
+type CheckTarget<'a> = dyn Fn(&StoreHandle) -> Result<(), Error> + 'a;
+
 impl Args {
     /// Moves all sequences to the store in `--to`. Without `--execute`, only prints the plan.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
@@ -69,7 +72,12 @@ impl Args {
         let mut transfer = Transfer::new(&catalog(&source), &options, Console(context.printer));
 
         // In a dry run, this is `None` if the target store has not been initialized yet.
-        let target = self.connect(context, settings).context("cannot use the target store")?;
+        let check_new = |target: &StoreHandle| {
+            let recorded = None;
+            source.wait(transfer.target_protection(target, recorded)).map(drop)
+        };
+        let target =
+            self.connect(context, settings, &check_new).context("cannot use the target store")?;
         if target.as_ref().is_some_and(|target| target.store.location() == source.store.location())
         {
             let hint = "nothing was changed; pass another store with --to";
@@ -99,15 +107,20 @@ impl Args {
     }
 
     /// Connects to the target, and initializes it unless this is a dry run. Returns `None` if it is
-    /// not initialized.
-    fn connect(&self, context: &Context, settings: Settings) -> anyhow::Result<Option<Connection>> {
+    /// not initialized. `check_new` can refuse a cluster before its keyspace is created.
+    fn connect(
+        &self,
+        context: &Context,
+        settings: Settings,
+        check_new: &CheckTarget<'_>,
+    ) -> anyhow::Result<Option<Connection>> {
         let is_initialized = match settings.url.strip_prefix("sqlite:") {
             Some(path) => {
                 self.replication.check_absent()?;
                 Path::new(path).exists()
             }
             None => {
-                let plan = self.initialize_cluster(context, &settings)?;
+                let plan = self.initialize_cluster(context, &settings, check_new)?;
                 plan.statements().next().is_none()
             }
         };
@@ -123,6 +136,7 @@ impl Args {
         &self,
         context: &Context,
         settings: &Settings,
+        check_new: &CheckTarget<'_>,
     ) -> anyhow::Result<SchemaPlan> {
         if let Err(error) = CqlOptions::from_url(&settings.url) {
             return Err(Failure::usage(format!("--to: {error}")).hint(settings::URL_HINT).into());
@@ -130,7 +144,7 @@ impl Args {
 
         let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
         let store = connection::cluster(&runner, settings)?;
-        let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
+        let schema = runner.wait(TableSchema::inspect(&store, runner.remaining()))?;
 
         let adopt = false;
         let plan = schema.plan(self.replication.get(), adopt).map_err(|error| match error {
@@ -141,8 +155,11 @@ impl Args {
             error => anyhow::Error::from(error),
         })?;
 
+        if plan.creates_journal() {
+            check_new(&StoreHandle::new(store))?;
+        }
         if self.execute {
-            let applied = schema.apply(&plan, runner.remaining(), |_: &str| ());
+            let applied = schema.create(&plan, runner.remaining(), |_: &str| ());
             runner.wait(applied).map_err(init::unfinished)?;
         }
         Ok(plan)

@@ -1,7 +1,7 @@
 //! What a crash can do to a cluster that syncs its commit log periodically.
 //!
 //! That depends on the store's *declaration*, which is the protection that the operator has chosen:
-//! none, skipping ahead after a crash, or a watermark store. The [parent module](super) explains
+//! `off`, skipping ahead after a crash, or a watermark store. The [parent module](super) explains
 //! facts, drafts and levels.
 
 use lamport_seq::__private::server::settings::{
@@ -72,8 +72,7 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
 /// `cause` says why writes can be lost, and `retune` is the change of settings that prevents it.
 fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     const DUPLICATES: &str = "a process crash or a power failure can cause duplicate IDs";
-    let declares_protection = facts.declaration != Declaration::None;
-    if !declares_protection && !facts.auto_recover {
+    if facts.declaration == Declaration::Off {
         let mut fix = or_independent_store(retune);
         if !facts.has_independent_store {
             fix = fix.and(&format!(
@@ -90,25 +89,20 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     // to use them, so they cannot repeat. The `keys-refused` check reports that.
     let refuses_keys = facts.declaration == Declaration::Skip { allows_keys: false };
 
-    let outcome = if facts.has_independent_store && !declares_protection {
-        "sequences and keys continue after a crash, provided that the watermark store keeps its \
-         writes and every client uses it"
-    } else if refuses_keys || (has_no_keys && declares_protection) {
-        "every client skips a million IDs after a crash, but a restore still needs a recovery"
-    } else if has_no_keys {
-        "sequences skip a million IDs after a crash, which is safe if fewer were reserved in that \
-         time and every client is a server with `--auto-recover`"
-    } else {
-        let affected = match facts.rows {
-            Ok(_) => join_sequences(&per_key),
-            Err(_) => "any per-key sequence (the sequences could not be listed)".to_owned(),
-        };
-        let problem = format!("{cause}; keys do not skip ahead, so {DUPLICATES} in {affected}");
-        let found = Draft::new(problem, or_independent_store(retune)).sequences(&per_key);
-        return found.advice_if(facts.declaration == Declaration::Skip { allows_keys: true });
+    if refuses_keys || has_no_keys {
+        let problem = format!(
+            "{cause}; every client skips a million IDs after a crash, but a restore still needs a \
+             recovery"
+        );
+        return Draft::new(problem, retune.after("so that a crash loses nothing:")).advice();
+    }
+
+    let affected = match facts.rows {
+        Ok(_) => join_sequences(&per_key),
+        Err(_) => "any per-key sequence (the sequences could not be listed)".to_owned(),
     };
-    let fix = retune.after("so that a crash loses nothing:");
-    Draft::new(format!("{cause}; {outcome}"), fix).advice()
+    let problem = format!("{cause}; keys do not skip ahead, so {DUPLICATES} in {affected}");
+    Draft::new(problem, or_independent_store(retune)).sequences(&per_key).advice()
 }
 
 /// Returns the names of the per-key sequences that have not been dropped.

@@ -46,7 +46,6 @@ pub struct Options {
     timeout: Duration,
     all: bool,
     key_spellings: bool,
-    auto_recover: bool,
     scan: ScanOptions,
 }
 
@@ -57,7 +56,6 @@ impl Default for Options {
             timeout: Duration::from_secs(10),
             all: false,
             key_spellings: false,
-            auto_recover: false,
             scan: ScanOptions::default(),
         }
     }
@@ -80,14 +78,6 @@ impl Options {
     #[doc(hidden)]
     pub fn key_spellings(mut self) -> Self {
         self.key_spellings = true;
-        self
-    }
-
-    /// States whether every client recovers automatically after a crash,
-    /// which lowers the risk of a periodic commit log. The default is `false`. It has no effect
-    /// on a store that declares its protection.
-    pub fn auto_recover(mut self, enabled: bool) -> Self {
-        self.auto_recover = enabled;
         self
     }
 
@@ -176,7 +166,6 @@ pub async fn examine_configured(
     facts.daily_use = daily_use::read(store, &facts, options).await;
     facts.volumes = volumes::read(store, options).await;
     facts.unwritable_directory = volumes::unwritable(store, options).await;
-    facts.auto_recover = options.auto_recover;
     facts.has_independent_store =
         store.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent);
 

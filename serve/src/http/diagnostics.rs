@@ -53,7 +53,7 @@ impl Diagnostics {
 
     async fn examine(&self) {
         let Shared { ids, config, .. } = &self.shared;
-        match examine(ids.store(), Options::default().auto_recover(config.auto_recover)).await {
+        match examine(ids.store(), Options::default()).await {
             Ok(mut report) => {
                 report.accept(&config.accepted_findings);
                 lock(&self.cached).report = Some((Instant::now(), report));

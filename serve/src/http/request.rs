@@ -34,8 +34,8 @@ pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
 pub(super) const NONCE: HeaderName = HeaderName::from_static("lseq-nonce");
 const MAX_NONCE_BYTES: usize = 64;
 
-/// Returns the nonce to echo. An invalid one is an error, because a client would take a response
-/// without a nonce for that of an older server, and accept it unchecked.
+/// Returns the nonce to echo. An invalid one is an error, because the client would
+/// otherwise reject the response only after its IDs have been used up.
 pub(super) fn nonce(headers: &HeaderMap) -> Result<Option<HeaderValue>, HttpError> {
     let is_valid = |nonce: &[u8]| {
         nonce.len() <= MAX_NONCE_BYTES && nonce.iter().all(u8::is_ascii_alphanumeric)

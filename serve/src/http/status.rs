@@ -174,7 +174,7 @@ fn by_name<'a>(
 /// Returns the value of `--protection` that selects `protection`.
 fn protection_name(protection: Declaration) -> Option<&'static str> {
     match protection {
-        Declaration::None => Some("off"),
+        Declaration::Off => Some("off"),
         Declaration::Independent => Some("independent"),
         Declaration::Skip { .. } => Some("skip-ahead"),
         _ => None,

@@ -30,8 +30,6 @@ pub(crate) enum AllocError {
     UnusedKey { sequence: SequenceName, key: String, initial: i64 },
     #[error("the server is shutting down and allocated nothing; reconnect and retry")]
     ShuttingDown,
-    #[error("the server has not been able to check its store yet, and allocated nothing")]
-    Starting,
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
     /// This server's watermark directory failed. Another server may still work.
@@ -94,9 +92,7 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy | Self::ShuttingDown | Self::Starting | Self::Directory { .. } => {
-                ErrorKind::Unavailable
-            }
+            Self::Busy | Self::ShuttingDown | Self::Directory { .. } => ErrorKind::Unavailable,
             // Every remaining error needs an operator, so a retry would not help.
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
@@ -117,7 +113,7 @@ impl AllocError {
     pub(crate) fn hint(&self) -> Option<String> {
         let error = match self {
             Self::Missing { hint, .. } => return Some(hint.clone()),
-            Self::Starting | Self::Ids(Error::Recovering { .. }) => {
+            Self::Ids(Error::Recovering { .. }) => {
                 return Some("try again; if this lasts, read the server's log".to_owned());
             }
             Self::Directory { error, .. } => error,

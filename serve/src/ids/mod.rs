@@ -75,7 +75,6 @@ pub(crate) struct Ids {
     unused: Mutex<HashSet<Box<str>>>,
     /// The sequences that were read for that purpose, but had been dropped.
     dropped: Mutex<HashSet<SequenceName>>,
-    auto_recover: bool,
     names: NameCache,
     /// Whether the store is the file that `lseq` uses if none is configured.
     is_default_store: bool,
@@ -107,7 +106,6 @@ impl Ids {
             refused: Mutex::default(),
             unused: Mutex::default(),
             dropped: Mutex::default(),
-            auto_recover: config.auto_recover,
             names: NameCache::default(),
             is_default_store: config.is_default_store,
             volumes: Volumes::default(),
@@ -196,9 +194,6 @@ impl Ids {
     }
 
     fn allowed(&self, name: &str) -> Result<SequenceName, AllocError> {
-        if self.auto_recover && !self.client.initialized() {
-            return Err(AllocError::Starting);
-        }
         let sequence = SequenceName::try_from(name).map_err(Error::from)?;
         if let Some((view, _)) = self.view_named(name) {
             return Err(AllocError::View { name: sequence, sequence: view.sequence.clone() });
@@ -425,16 +420,6 @@ mod tests {
         issued.sort_unstable();
         assert!(issued.into_iter().eq(1..=100), "all IDs come from one block");
         assert_eq!(ids.opened()[0].statistics().reservations, 1);
-    }
-
-    #[tokio::test]
-    async fn no_sequence_opens_before_automatic_recovery_is_installed() {
-        let store = ids(Options::default()).await.store.clone();
-        let ids = Ids::new(store, &Config::new(Options::default()).auto_recover(true));
-        assert_eq!(ids.sequence("orders").await.unwrap_err().kind(), ErrorKind::Unavailable);
-        assert_eq!(ids.key("tickets", "a").await.unwrap_err().kind(), ErrorKind::Unavailable);
-        ids.client().await.unwrap();
-        assert_eq!(ids.next(&ids.sequence("orders").await.unwrap()).await.unwrap(), 1);
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use lamport_seq::__private::admin;
 use lamport_seq::recovery::Declaration;
 use lamport_seq::{Client, Error, SequenceName};
 use tokio::time::{sleep, timeout};
@@ -20,9 +21,10 @@ impl Ids {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        let start = || {
-            let client = Client::from_handle(self.store.clone()).timeout(CHECK_TIMEOUT);
-            client.auto_recover(self.auto_recover).into_future()
+        let start = || async {
+            let client = Client::from_handle(self.store.clone()).timeout(CHECK_TIMEOUT).await?;
+            admin::check_declared(&client.catalog()).await?;
+            Ok(client)
         };
         // Callers wait for each other's checks.
         let started =

@@ -10,11 +10,17 @@ use crate::store::watermark::crc;
 /// Marks the tag of a suspended declaration. The variant of a UUID leaves this bit clear.
 const SUSPENDED: u128 = 1 << 62;
 
+/// The tag of the protection `off`. A closed entry with any other tag records no choice, because
+/// the removal of a watermark store has left such entries too.
+const OFF: u64 = 3;
+
 /// A [`Declaration`] that also identifies its watermark store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Choice {
+    /// No operator has chosen.
     #[default]
-    None,
+    Missing,
+    Off,
     Skip {
         allows_keys: bool,
     },
@@ -33,10 +39,20 @@ impl Choice {
 
     pub(crate) fn declaration(self) -> Declaration {
         match self {
-            Self::None => Declaration::None,
+            Self::Missing | Self::Off => Declaration::Off,
             Self::Skip { allows_keys } => Declaration::Skip { allows_keys },
             Self::Independent { .. } => Declaration::Independent,
         }
+    }
+
+    /// Returns the protection, if an operator has chosen one.
+    pub(crate) fn recorded(self) -> Option<Declaration> {
+        (self != Self::Missing).then(|| self.declaration())
+    }
+
+    /// Returns whether anything protects the store.
+    pub(crate) fn protects(self) -> bool {
+        self.declaration() != Declaration::Off
     }
 
     pub(crate) fn is_independent(self) -> bool {
@@ -55,7 +71,8 @@ impl Choice {
     /// Returns the stored form, under which a watermark store is also registered.
     pub(crate) fn tag(self) -> Uuid {
         match self {
-            Self::None => Uuid::nil(),
+            Self::Missing => Uuid::nil(),
+            Self::Off => Uuid::from_u64_pair(0, OFF),
             Self::Skip { allows_keys } => Uuid::from_u128(1 + u128::from(allows_keys)),
             Self::Independent { url_checksum, id } => Uuid::from_u64_pair(url_checksum, id),
         }
@@ -75,7 +92,8 @@ impl DeclarationEntry {
     /// An unknown tag counts as a watermark store, so that it refuses the client.
     pub(crate) fn decode(Entry { time, is_open, tag }: Entry) -> Self {
         let choice = match Uuid::from_u128(tag.as_u128() & !SUSPENDED).as_u64_pair() {
-            _ if !is_open => Choice::None,
+            (0, OFF) if !is_open => Choice::Off,
+            _ if !is_open => Choice::Missing,
             (0, number @ (1 | 2)) => Choice::Skip { allows_keys: number == 2 },
             (url_checksum, id) => Choice::Independent { url_checksum, id },
         };
@@ -84,7 +102,7 @@ impl DeclarationEntry {
 
     pub(in crate::evidence) fn encode(self) -> Entry {
         let tag = self.choice.tag().as_u128() | if self.is_suspended { SUSPENDED } else { 0 };
-        Entry { time: self.time, is_open: self.choice != Choice::None, tag: Uuid::from_u128(tag) }
+        Entry { time: self.time, is_open: self.choice.protects(), tag: Uuid::from_u128(tag) }
     }
 }
 
@@ -132,7 +150,7 @@ impl Declarations {
 
 /// Returns the entry with the higher stored value, or else the second.
 fn later(a: Option<DeclarationEntry>, b: Option<DeclarationEntry>) -> Option<DeclarationEntry> {
-    a.into_iter().chain(b).max_by_key(|entry| (entry.time, entry.choice != Choice::None))
+    a.into_iter().chain(b).max_by_key(|entry| (entry.time, entry.choice.protects()))
 }
 
 impl Journal<'_> {
@@ -165,13 +183,15 @@ mod tests {
     fn stored_form_is_that_of_earlier_releases() {
         let independent = Choice::Independent { url_checksum: 5, id: 0x8000_0000_0000_0001 };
         for (choice, is_suspended, tag) in [
-            (Choice::None, false, 0),
+            (Choice::Missing, false, 0),
+            (Choice::Off, false, 3),
             (Choice::Skip { allows_keys: false }, false, 1),
             (Choice::Skip { allows_keys: true }, true, 0x4000_0000_0000_0002),
             (independent, false, 0x5_8000_0000_0000_0001),
             (independent, true, 0x5_c000_0000_0000_0001),
         ] {
-            let stored = Entry { time: 7, is_open: tag != 0, tag: Uuid::from_u128(tag) };
+            let stored =
+                Entry { time: 7, is_open: tag != 0 && tag != 3, tag: Uuid::from_u128(tag) };
             let entry = DeclarationEntry { time: 7, choice, is_suspended };
             assert_eq!((entry.encode(), DeclarationEntry::decode(stored)), (stored, entry));
         }

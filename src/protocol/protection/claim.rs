@@ -13,8 +13,8 @@
 //! loser burns its range, moves the row up to the watermark (`repair.rs`) and tries again.
 //!
 //! If the watermark store loses writes instead, the row still grants each range only once, and the
-//! watermarks are raised to the rows again (S31). Provided that all clients claim, a duplicate
-//! needs both databases to lose the ID. Clients of release 0.1.4 do not claim.
+//! watermarks are raised to the rows again (S31). A duplicate therefore needs both databases to
+//! lose the ID.
 //!
 //! The claim *after* the write is therefore what excludes overlapping ranges. The steps before the
 //! write enforce stops, read the *decisions* (journal entries such as a drop), and avoid gaps and
@@ -114,9 +114,7 @@ impl Protection<'_> {
             return Ok(Ownership::Burned);
         }
 
-        // Clients of release 0.1.4 do not claim, so a crash during a slow attempt may have given
-        // one of them the same range.
-        let may_be_taken = self.may_be_taken_without_claim(new, retry).await?;
+        let may_be_lost = self.may_be_only_claimed(new, retry).await?;
 
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;
         // If no other client has written the row, note the claim, so that the next reservation need
@@ -125,7 +123,7 @@ impl Protection<'_> {
         if had_no_rival {
             protocol.state.watermarks.set_claimed(new);
         }
-        if may_be_taken {
+        if may_be_lost {
             return Ok(Ownership::Burned);
         }
 
@@ -156,14 +154,10 @@ impl Protection<'_> {
         claimed.inspect_err(|_| watermarks.set_unraised(Some(*new)))
     }
 
-    /// Returns whether a crash may have given the same range to a client of release 0.1.4, which
-    /// does not claim. An attempt that was faster than a node's restart rules that out, and so does
-    /// a row that still shows it.
-    async fn may_be_taken_without_claim(
-        &self,
-        new: &Row,
-        retry: &mut Retry,
-    ) -> Result<bool, Error> {
+    /// Returns whether the store may have lost the write, and compared the databases before the
+    /// claim (S31). Only the watermark store would then have the range. An attempt that was faster
+    /// than a comparison's delay rules that out, and so does a row that still shows it.
+    async fn may_be_only_claimed(&self, new: &Row, retry: &mut Retry) -> Result<bool, Error> {
         if self.claims.attempt_began.elapsed() < MIN_RESTART {
             return Ok(false);
         }

@@ -3,7 +3,7 @@
 //! A store has one protection, and each can be read without the other:
 //!
 //! - `claim.rs`, if the store declares a watermark store. `repair.rs` then undoes a loss.
-//! - `skip.rs`, if it declares skip-ahead or nothing. `room.rs` shortens its waits.
+//! - `skip.rs`, if it declares skip-ahead or `off`. `room.rs` shortens its waits.
 //!
 //! This file chooses between them, and has the step that they share: comparing the row with the
 //! *evidence*. That consists of the watermarks, which are copies of confirmed rows kept elsewhere
@@ -77,7 +77,7 @@ impl<'a> Protection<'a> {
             protocol,
             purpose,
             evidence: WatermarkReport::default(),
-            declared: Declaration::None,
+            declared: Declaration::Off,
             claims: claim::State::new(protocol.state.row()),
             era: None,
         }
@@ -100,7 +100,7 @@ impl<'a> Protection<'a> {
             self.declared = protocol.locations.declaration();
             let preparation = match self.declared {
                 Declaration::Independent => self.before_claimed_write(start, retry).await?,
-                Declaration::Skip { .. } | Declaration::None => {
+                Declaration::Skip { .. } | Declaration::Off => {
                     self.before_guarded_write(start, retry).await?
                 }
             };
@@ -129,7 +129,7 @@ impl<'a> Protection<'a> {
             Declaration::Independent => {
                 self.after_claimed_write(old, new, deadline).await.map_err(Error::after_change)
             }
-            Declaration::Skip { .. } | Declaration::None => {
+            Declaration::Skip { .. } | Declaration::Off => {
                 self.after_guarded_write(new, deadline).await
             }
         }

@@ -203,12 +203,12 @@ async fn examine(
         return Ok(Finding::NotRestored);
     }
 
-    if guard.watches() && !loss.exceeds_any_crash(guard) {
+    if guard.skips() && !loss.exceeds_any_crash(guard) {
         guard.await_view(deadline).await;
         if !has_skipped || guard.admit(Some(name)).is_err() {
             return Ok(Finding::Undecided);
         }
-        if loss.is_left_by_skip(guard, stop) {
+        if loss.is_left_by_skip(stop) {
             return Ok(Finding::NotRestored);
         }
     }
@@ -312,19 +312,16 @@ impl Loss {
 
     /// Returns whether the row has lost IDs that were issued only once they were on disk (S33).
     fn exceeds_any_crash(&self, guard: &Guard) -> bool {
-        guard.is_declared() && !self.is_skip() && self.ids().is_some_and(|ids| ids > MARGIN_IDS)
+        guard.skips() && !self.is_skip() && self.ids().is_some_and(|ids| ids > MARGIN_IDS)
     }
 
     /// Returns whether a crash can leave this loss behind, although the other sequences have
     /// skipped (S25). `stop` is the sequence's open margin entry.
-    fn is_left_by_skip(&self, guard: &Guard, stop: Option<Entry>) -> bool {
-        // Without a declaration, nothing waits for the disks, and the margin is an estimate.
-        let is_undeclared = guard.skips_without_waiting();
-        let Some((row, ids)) = self.row.zip(self.ids()) else { return is_undeclared };
+    fn is_left_by_skip(&self, stop: Option<Entry>) -> bool {
+        let Some((row, ids)) = self.row.zip(self.ids()) else { return false };
 
         let is_too_small = row.definition().remaining(row.timestamp.value) < MIN_IDS_TO_SKIP;
-        let was_refused =
-            (is_too_small || is_undeclared) && stop.is_some_and(|entry| entry.tag.is_nil());
+        let was_refused = is_too_small && stop.is_some_and(|entry| entry.tag.is_nil());
         (was_refused && ids <= MARGIN_IDS) || (self.is_skip() && ids < MARGIN_IDS)
     }
 }

@@ -36,10 +36,7 @@
 //! unsafe keys. Neither such keys nor a restore, which can lose any number of IDs, are covered: a
 //! client only stops if it finds the row behind a watermark.
 //!
-//! A store without a declaration takes the same steps, but the guard admits every attempt unless
-//! the client has enabled automatic recovery. No range waits for the disk there, so step 1 does not
-//! hold, and the margin is only an estimate: a million IDs or ten times the largest recent block,
-//! whichever is more. A crash that loses more can cause duplicates.
+//! A store whose protection is `off` takes the same steps, but its guard admits every attempt.
 
 use tokio::time::Instant;
 
@@ -137,7 +134,11 @@ impl Protocol {
     /// Asks the guard whether an attempt may begin, and in which era.
     fn admit(&self) -> Result<Option<Era>, StoreError> {
         let guard = self.handle.active_guard(self.rng.entropy());
-        if self.parent.is_some() { guard.admit_key() } else { guard.admit(Some(self.name())) }
+        if self.parent.is_some() {
+            guard.admit_key().map(|()| None)
+        } else {
+            guard.admit(Some(self.name()))
+        }
     }
 
     /// Returns whether `found` is behind the last known position while a skip may be due. That is
@@ -145,7 +146,7 @@ impl Protocol {
     pub(in crate::protocol) fn needs_skip(&self, found: Option<&Row>) -> bool {
         let guard = self.handle.guard();
         self.parent.is_none()
-            && guard.is_declared()
+            && guard.skips()
             && SequenceState::shows_loss(self.state.row().as_ref(), found)
             && guard.admit(Some(self.name())).is_err_and(|error| error.is_transient())
     }

@@ -1,4 +1,4 @@
-//! Moves a sequence and its keys up to the watermark store's watermarks (S26).
+//! Moves a sequence and its keys up to the watermark store's watermarks (S30).
 //!
 //! Those watermarks are the *evidence*. It is *complete* if it shows every reservation, so that no
 //! *margin* of additional IDs has to be left out. `recovery/mod.rs` defines the other terms.

@@ -1,4 +1,4 @@
-//! Recovers the sequences of a store handle without an operator (S24 to S26).
+//! Recovers the sequences of a store handle without an operator (S25, S30).
 //!
 //! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
 //! sequence, this file decides when, and `schedule.rs` in which order. A sequence that cannot be
@@ -16,7 +16,6 @@ mod skip;
 mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::join;
@@ -60,13 +59,11 @@ struct Automatic {
     method: Method,
     /// The sequences that are being recovered.
     active: Mutex<BTreeSet<SequenceName>>,
-    /// Whether a stopped sequence had to move, so that others have probably lost writes too.
-    has_moved: AtomicBool,
 }
 
 impl Automatic {
     fn new(store: StoreHandle, entropy: Arc<dyn Entropy>, method: Method) -> Self {
-        Self { store, entropy, method, active: Mutex::default(), has_moved: AtomicBool::default() }
+        Self { store, entropy, method, active: Mutex::default() }
     }
 
     fn guard(&self) -> &Guard {
@@ -83,17 +80,13 @@ impl Automatic {
 
     async fn sweep_when_due(&self) {
         let mut saved = BTreeMap::new();
-        let mut registered = None;
 
         loop {
             if let Some(losses) = self.guard().losses() {
                 let result = match self.method {
                     Method::Skip => self.skip_if_due(&losses, &mut saved).await,
-                    Method::Claims => self.continue_if_due(&losses).await,
-                    Method::Evidence => {
-                        let continued = self.continue_if_due(&losses).await;
-                        continued.and(self.register_if_due(&losses, &mut registered).await)
-                    }
+                    // S31: reconciliation examines the sequences that have not stopped.
+                    Method::Claims => self.sweep(self.queue().due(), &losses).await,
                 };
 
                 // Callers would otherwise blame the cluster for an unwritable directory.
@@ -111,32 +104,6 @@ impl Automatic {
             }
             self.guard().changed().await;
         }
-    }
-
-    /// Registers the watermark store at the start and after each possible loss, which may have
-    /// undone that. `registered` is the number of losses at the last time.
-    async fn register_if_due(
-        &self,
-        losses: &Losses,
-        registered: &mut Option<u64>,
-    ) -> Result<(), Error> {
-        if *registered == Some(losses.count) {
-            return Ok(());
-        }
-
-        let catalog = self.catalog();
-        let tag = catalog.begin().await?.0.attempt()?;
-        match catalog.with_journal(|journal| journal.register_with_scope(tag)).await {
-            Err(error) if error.is_retryable() => return Err(error),
-            // Reservations make the same check, and fail if another store or scope is registered.
-            Err(error) => {
-                tracing::warn!(%error, hint = error.hint(), "cannot register the watermark store");
-            }
-            Ok(()) => {}
-        }
-
-        *registered = Some(losses.count);
-        Ok(())
     }
 
     /// S25: skips after a possible loss, and then records the nodes unless they are `saved`.
@@ -175,24 +142,6 @@ impl Automatic {
         Ok(())
     }
 
-    /// S26: recovers the stopped sequences. After any loss, also examines the others.
-    async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
-        let stopped = self.queue().due();
-        let result = self.sweep(stopped.clone(), losses).await;
-
-        let has_loss = self.has_moved.swap(false, Ordering::Relaxed)
-            || (losses.count > 0 && !self.guard().is_settled(losses));
-        // S31: with claims, reconciliation examines the others.
-        if !has_loss || self.method == Method::Claims {
-            return result;
-        }
-
-        let (names, listed) = self.names().await;
-        result.and(listed).and(self.sweep(&names - &stopped, losses).await)?;
-        self.guard().release_all(losses);
-        Ok(())
-    }
-
     fn must_skip(&self, name: &SequenceName, losses: &Losses) -> bool {
         self.method == Method::Skip && losses.count > 0 && !self.guard().is_released(name)
     }
@@ -212,17 +161,12 @@ impl Automatic {
         let must_skip = self.must_skip(name, losses);
         let was_stopped = self.queue().is_due(name);
 
-        if self.method != Method::Skip {
+        if self.method == Method::Claims {
             // A watermark store knows every reservation, so the row only has to catch up with it.
             let catalog = self.catalog();
             let outcome =
                 self.retry_or_refuse(|is_last| evidence::recover(&catalog, name, is_last)).await?;
             self.report(name, &outcome);
-
-            // If a stopped sequence had to move, others have probably lost writes too. The flag
-            // requests an examination of all of them.
-            let has_moved = was_stopped && matches!(outcome, Outcome::Moved { .. });
-            self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
 
             // A sequence that was found healthy may have stopped since. Concluding would remove
             // that stop from the queue before it has been examined.
@@ -333,14 +277,6 @@ impl Automatic {
         Catalog { entropy, automatic, ..Catalog::new(&self.store) }
     }
 
-    /// Returns all sequences or, with an error, those that this handle uses.
-    async fn names(&self) -> (BTreeSet<SequenceName>, Result<(), Error>) {
-        let mut names = BTreeSet::from_iter(self.store.tracked_names());
-        let listed = self.catalog().on_fresh_handle().inventory().await;
-        let listed = listed.map(|inventory| names.extend(inventory.names));
-        (names, listed)
-    }
-
     /// Returns the sequences that are not dropped. The others issue no IDs, and so need no skip.
     async fn names_in_service(&self) -> Result<BTreeSet<SequenceName>, Error> {
         let catalog = self.catalog().on_fresh_handle();
@@ -426,7 +362,7 @@ impl Automatic {
 
         if is_recovered {
             resume_recovered(&self.store, name, self.entropy.clone()).await;
-            // Without the notice, a client that has not opted in stays stopped.
+            // Other clients resume only after a notice (S20).
             drop(self.catalog().post(NoticeKind::Change, name).await);
         }
         self.queue().finish(name);

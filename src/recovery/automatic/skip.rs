@@ -27,7 +27,8 @@ enum Margin {
     Skipped,
     /// The store declares skipping, so no client has issued IDs further beyond the disks (S33).
     Declared,
-    /// Nothing limits the loss in other stores, so this many IDs are estimated from recent blocks.
+    /// The store is only now changing to `skip-ahead`, so nothing has limited the loss. This many
+    /// IDs are estimated from recent blocks.
     Estimated(u64),
 }
 
@@ -110,8 +111,8 @@ impl Automatic {
             plan = Plan::new(plan.evidence, key_report, &options.margin(jump).max_jump(jump));
         }
         // Move the row only if it is unchanged, so that concurrent clients skip once. The last
-        // attempt omits that condition, because a client without automatic recovery may keep moving
-        // the row.
+        // attempt omits that condition, because a client that has yet to notice the loss may keep
+        // moving the row.
         plan.is_conditional = !is_last_attempt;
 
         if let Some(reason) = objection_to_skip(&catalog, &plan, &row, margin)? {
@@ -133,13 +134,11 @@ impl Automatic {
 
     /// Returns the margin of a row that has yet to skip.
     async fn margin(&self, catalog: &Catalog, plan: &Plan) -> Result<Margin, Error> {
-        if self.guard().is_declared() {
-            // While `lseq init` declares skipping, its handle already follows the declaration. The
-            // clients whose writes were lost did not.
-            let recorded = catalog.with_journal(Journal::read_declarations).await?.current();
-            if recorded.is_some_and(|entry| entry.choice.is_skip()) {
-                return Ok(Margin::Declared);
-            }
+        // While `lseq init` declares skipping, its handle already follows the declaration. The
+        // clients whose writes were lost did not.
+        let recorded = catalog.with_journal(Journal::read_declarations).await?.current();
+        if recorded.is_some_and(|entry| entry.choice.is_skip()) {
+            return Ok(Margin::Declared);
         }
 
         // The block of the busiest client need not be the latest.

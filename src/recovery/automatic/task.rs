@@ -1,8 +1,7 @@
-//! Runs the recovery that a store's declaration, or else the application, asks for (S32).
+//! Runs the recovery that a store's declaration asks for (S32).
 
 use std::future::pending;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures_util::future::{join, select};
 use tokio::sync::Mutex;
@@ -16,7 +15,8 @@ use crate::recovery::comparisons::Comparisons;
 use crate::recovery::heartbeat::{self, Monitor};
 use crate::runtime::{Entropy, Start, lock};
 
-/// Like [`Follower::auto_recover`], but only while the store declares a protection.
+/// Also recovers the handle's sequences, for as long as the store declares a protection and the
+/// follower exists. Call this before opening sequences.
 pub fn recover_if_declared(mut follower: Follower) -> Follower {
     let store = &follower.store;
     follower.recovery = Some(store.guard().add_follower());
@@ -81,10 +81,8 @@ impl Automatic {
 
     async fn start_work(&self, start: Start) {
         if start == Start::AfterPanic {
-            // The interrupted recoveries are no longer active. One of them may have moved its
-            // sequence, which calls for an examination of all the others.
+            // The interrupted recoveries are no longer active.
             lock(&self.active).clear();
-            self.has_moved.store(true, Ordering::Relaxed);
         }
         self.work().await;
     }

@@ -1,13 +1,13 @@
 //! The reasons for which a change of protection fails.
 
 use super::plan::Refusal;
-use crate::catalog::protection::skip_obstacles;
+use crate::catalog::protection::{first_per_key, refuses_keys};
 use crate::catalog::{Catalog, inventory};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Declaration, Kind, SkipObstacle, disputed, refused, wrong_store};
+use crate::evidence::{Declaration, Kind, disputed, lost_declaration, refused, wrong_store};
 use crate::recovery::{Recovery, RecoveryOptions};
 use crate::runtime::boxed;
-use crate::store::{Listed, Nodes, StoreErrorKind};
+use crate::store::{Listed, StoreErrorKind};
 
 const RECOVERY_HINT: &str = "follow docs/guides/recovery.md with the settings from before the \
     change, and run this command again. If reservations are suspended, first cancel the change \
@@ -30,6 +30,7 @@ pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
             "the store requires a watermark store, so its protection was not changed",
             "to give that up, add `--watermark-store off`",
         ),
+        Refusal::Lost => lost_declaration(),
         Refusal::Disputed => disputed(StoreErrorKind::Refused),
     })
 }
@@ -76,24 +77,16 @@ pub(super) async fn check_no_stop(catalog: &Catalog) -> Result<(), Error> {
 }
 
 pub(super) async fn check_keys(catalog: &Catalog) -> Result<(), Error> {
-    let obstacles = skip_obstacles(catalog, Declaration::Skip { allows_keys: false }).await?;
-    let per_key = obstacles.iter().find(|(_, obstacle)| *obstacle == SkipObstacle::Keys);
-    let Some((name, _)) = per_key else { return Ok(()) };
-
+    let Some(name) = first_per_key(catalog).await? else { return Ok(()) };
+    if !refuses_keys(&catalog.store, Declaration::SKIP, catalog.timeout).await? {
+        return Ok(());
+    }
     Err(catalog.store.refused(refused(
         format!("`{name}` has keys, which cannot skip ahead, so the protection was not changed"),
-        "set `commitlog_sync: batch` on every node, or add --allow-unsafe-keys to accept that a \
-         crash can repeat the numbers of keys",
+        "add --watermark-store with the URL of a SQL database, or set `commitlog_sync: batch` on \
+         every node. To accept instead that a crash can repeat the numbers of keys, add \
+         --allow-unsafe-keys",
     )))
-}
-
-pub(super) async fn poll_nodes(catalog: &Catalog) -> Result<Nodes, Error> {
-    let (_, deadline) = catalog.begin().await?;
-    let unknown = Nodes::default();
-    let Some(poll) = catalog.store.store().nodes(&unknown, deadline) else {
-        return Ok(Nodes::default());
-    };
-    Ok(poll.await)
 }
 
 pub(super) fn lost_writes(catalog: &Catalog) -> Error {

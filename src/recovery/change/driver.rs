@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::checks;
 use super::copy::copy_evidence;
 use super::plan::{ChangeStep, Database, Former, Recorded, Side, plan};
+use crate::catalog::protection::watch_nodes;
 use crate::catalog::skipping::{self, Admission};
 use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
@@ -24,8 +25,9 @@ use crate::recovery::reconcile::{Reconciled, reconcile_into};
 use crate::runtime::boxed;
 use crate::store::WatermarkStore;
 
-/// Gives the store the `wanted` protection, or else completes its own. Returns what the store and
-/// the watermark store have received from each other. `on_progress` receives the rows done.
+/// Gives the store the `wanted` protection. Without that request, completes its own, or gives a
+/// cluster that has none the default. Returns what the store and the watermark store have received
+/// from each other. `on_progress` receives the rows done.
 #[boxed]
 pub async fn change_protection(
     catalog: &Catalog,
@@ -114,6 +116,9 @@ async fn prepare(
             .map(|entry| entry.choice)
             .filter(|choice| choice.is_independent()),
         new: None,
+        is_cluster: catalog.store.locations().has_nodes(),
+        note: catalog.with_journal(Journal::read_note).await?,
+        lost: old.with_journal(|journal| journal.lost_protection(&declarations)).await?,
     };
 
     // Find out whether the new and the former database are the watermark store that is required
@@ -225,7 +230,7 @@ impl Driver {
                     .await?;
             }
             ChangeStep::CheckNodes => {
-                new.retry(&|until| Box::pin(new.store.check_nodes(until))).await?;
+                watch_nodes(&new.store, new.timeout).await?;
             }
             ChangeStep::CheckNoLoss(side) => {
                 checks::check_no_loss(&self.assuming(side, entry.choice.declaration())).await?;
@@ -287,6 +292,9 @@ impl Driver {
             }
             ChangeStep::AwaitClients => self.await_clients().await?,
             ChangeStep::Reconcile => reconcile_into(&mut self.reconciled, new, on_progress).await?,
+            ChangeStep::Note(protection) => {
+                new.with_journal(|journal| journal.write_note(protection)).await?;
+            }
         }
         Ok(())
     }
@@ -317,7 +325,7 @@ impl Driver {
     }
 
     async fn record_nodes(&self) -> Result<(), Error> {
-        let nodes = checks::poll_nodes(&self.new).await?;
+        let nodes = watch_nodes(&self.new.store, self.new.timeout).await?;
 
         // Once another operator has declared skipping, a restart does need a skip.
         let declared = self.old.with_journal(Journal::read_declarations).await?.current();

@@ -18,6 +18,12 @@ pub(super) struct Recorded {
     pub(super) registration: Option<Choice>,
     /// The watermark store in the new settings.
     pub(super) new: Option<Database>,
+    /// Whether the store is a cluster, which reserves nothing without a declaration.
+    pub(super) is_cluster: bool,
+    /// The protection in the store's note.
+    pub(super) note: Option<Declaration>,
+    /// The protection whose declaration the store has lost, as after a `TRUNCATE`.
+    pub(super) lost: Option<Declaration>,
 }
 
 /// A watermark store that the operator has named.
@@ -94,6 +100,8 @@ pub(super) enum ChangeStep {
     AwaitClients,
     /// Gives the store and its declared watermark store whatever only the other one has.
     Reconcile,
+    /// Notes the protection outside the journal, so that a later loss of its declaration shows.
+    Note(Declaration),
 }
 
 /// Why a request is refused before anything changes.
@@ -109,6 +117,8 @@ pub(super) enum Refusal {
     StillRequired,
     /// The store has left a watermark store that has no record of that.
     Disputed,
+    /// The store has lost its declaration, and so needs a recovery first.
+    Lost,
 }
 
 impl Recorded {
@@ -120,6 +130,31 @@ impl Recorded {
     pub(super) fn required(&self) -> Option<Choice> {
         let declared = Some(self.current()).filter(|choice| choice.is_independent());
         declared.or(self.registration).or(self.declarations.disputed().map(|entry| entry.choice))
+    }
+
+    /// Returns the protection that the store gets if the operator names none, or `None` if there is
+    /// nothing to do. `is_kept` says that no watermark store is given up.
+    pub(super) fn default_protection(&self, is_kept: bool) -> Option<Declaration> {
+        let entry = self.declarations.current().unwrap_or_default();
+        let can_claim = self.new.is_some_and(|new| new.candidate.is_some());
+        let alone = if self.is_cluster { Declaration::SKIP } else { Declaration::Off };
+
+        match entry.choice {
+            // A watermark store may have work left to complete.
+            Choice::Independent { .. } if is_kept => Some(Declaration::Independent),
+            _ if is_kept && self.declarations.disputed().is_some() => {
+                Some(Declaration::Independent)
+            }
+            Choice::Missing if is_kept && !self.is_cluster => None,
+            Choice::Missing if is_kept => Some(Declaration::default_for_cluster(can_claim)),
+            Choice::Missing | Choice::Independent { .. } => Some(alone),
+            // The note is written last, so the command that chose this may have been interrupted.
+            choice => {
+                let is_noted = !self.is_cluster || self.note == Some(choice.declaration());
+                let is_complete = is_kept && (is_noted || entry.is_suspended);
+                (!is_complete).then(|| choice.declaration())
+            }
+        }
     }
 }
 
@@ -137,15 +172,15 @@ pub(super) fn plan(
     // may then lack issued IDs, so it must first return to a watermark store.
     let is_disputed = recorded.declarations.disputed().is_some();
 
-    // Without a request, the store keeps its protection, and only a watermark store may have work
-    // left to complete. Giving up a declared watermark store leaves the store without protection.
-    let wanted = match wanted {
-        Some(wanted) => wanted,
-        None if is_kept && (current.is_independent() || is_disputed) => Declaration::Independent,
-        None if is_kept => return Ok(Vec::new()),
-        None if current.is_independent() => Declaration::None,
-        None => current.declaration(),
-    };
+    let wanted = wanted.or(recorded.default_protection(is_kept));
+    match recorded.lost {
+        None => {}
+        // The watermark store has the evidence, unless the operator gives it up.
+        Some(Declaration::Independent) if wanted == recorded.lost || !is_kept => {}
+        Some(Declaration::Independent) => return Err(Refusal::WrongStore),
+        Some(_) => return Err(Refusal::Lost),
+    }
+    let Some(wanted) = wanted else { return Ok(Vec::new()) };
     if is_disputed && (wanted != Declaration::Independent || matches!(former, Former::Given(_))) {
         return Err(Refusal::Disputed);
     }
@@ -153,7 +188,7 @@ pub(super) fn plan(
     let next = match wanted {
         Declaration::Independent => choose_independent(recorded, is_kept)?,
         Declaration::Skip { allows_keys } => Choice::Skip { allows_keys },
-        Declaration::None => Choice::None,
+        Declaration::Off => Choice::Off,
     };
     let holder = find_holder(recorded, next, former)?;
     let has_old = matches!(former, Former::Given(_));
@@ -219,6 +254,11 @@ impl Transition<'_> {
         let mut steps = self.checks();
         steps.extend(self.handover());
         self.add_declaration(&mut steps);
+
+        let protection = self.next.declaration();
+        if self.recorded.is_cluster && self.recorded.note != Some(protection) {
+            steps.push(ChangeStep::Note(protection));
+        }
         steps
     }
 
@@ -233,6 +273,13 @@ impl Transition<'_> {
         }
         if next.is_skip() {
             steps.push(ChangeStep::CheckNodes);
+        }
+        // At the end of claims, this check follows the repair, which may bring keys back.
+        if next == (Choice::Skip { allows_keys: false })
+            && next != current
+            && !current.is_independent()
+        {
+            steps.push(ChangeStep::CheckKeys);
         }
         if has_old && !current.is_independent() {
             // Its evidence may be incomplete, so only a recovery may act on it.
@@ -252,8 +299,13 @@ impl Transition<'_> {
         // because hosts may have declarations that the store has lost.
         let is_removal = !is_kept && !next.is_independent();
         let entry = recorded.declarations.current();
-        let needs_new_entry =
-            is_removal || entry.is_none_or(|entry| entry.is_suspended || entry.choice != next);
+        // A copy on a host or in a former watermark store does not make a cluster reserve (S32).
+        let is_only_elsewhere = recorded.is_cluster
+            && recorded.declarations.store.is_none()
+            && !current.is_independent();
+        let needs_new_entry = is_removal
+            || is_only_elsewhere
+            || entry.is_none_or(|entry| entry.is_suspended || entry.choice != next);
         if needs_new_entry {
             // A declared watermark store must learn of its successor first. Otherwise the entry
             // goes to the store.
@@ -274,24 +326,26 @@ impl Transition<'_> {
             steps.push(ChangeStep::Reconcile);
             // The handover has written a heartbeat. If it is gone, the rows that were just copied
             // may have lost writes.
-            if current == Choice::None {
+            if !current.protects() {
                 steps.push(ChangeStep::StopIfRestored);
             }
         }
 
         // Wait for the disk, unless the store already had this declaration of its watermark store.
         let is_routine = is_kept && next.is_independent() && recorded.declarations.store == entry;
-        if needs_new_entry || !is_routine {
+        // If a crash loses the choice to do without a protection, clients are only refused.
+        let stays_unprotected = is_kept && !current.protects() && !next.protects();
+        if (needs_new_entry || !is_routine) && !stays_unprotected {
             // Only `skip-ahead` has skips to wait for. The declaration is spread a second time,
             // because a crash before the watch began may have lost it.
-            let watched = if next.is_skip() { next.declaration() } else { Declaration::None };
+            let watched = if next.is_skip() { next.declaration() } else { Declaration::Off };
             steps.extend([ChangeStep::Watch(watched), ChangeStep::Spread, ChangeStep::AwaitDisk]);
         }
     }
 
     /// Returns the steps after which the next protection covers the IDs of the current one.
     fn handover(&self) -> Vec<ChangeStep> {
-        use Choice::{Independent, Skip};
+        use Choice::{Independent, Missing, Off, Skip};
         let Self { recorded, current, next, holder, is_kept, .. } = *self;
         let register = ChangeStep::Register(next);
         let watch = ChangeStep::Watch(current.declaration());
@@ -305,7 +359,9 @@ impl Transition<'_> {
 
         match (current, next) {
             _ if current == next => Vec::new(),
-            (Choice::None, Independent { .. }) => vec![ChangeStep::WriteHeartbeat, check, register],
+            (Missing | Off, Independent { .. }) => {
+                vec![ChangeStep::WriteHeartbeat, check, register]
+            }
             // The rows are final and on disk only after the suspension and the wait, so they are
             // checked again before they are copied.
             (Skip { .. }, Independent { .. }) => vec![
@@ -331,8 +387,8 @@ impl Transition<'_> {
             }
             (Independent { .. }, _) => self.end_of_claims(),
             // Complete any skip that is due, because no client will skip afterward.
-            (Skip { .. }, Choice::None) => vec![watch, ChangeStep::AwaitDisk],
-            (Choice::None, _) | (Skip { .. }, Skip { .. }) => Vec::new(),
+            (Skip { .. }, Missing | Off) => vec![watch, ChangeStep::AwaitDisk],
+            (Missing | Off, _) | (Skip { .. }, Skip { .. }) => Vec::new(),
         }
     }
 

@@ -72,7 +72,7 @@ impl Case {
 fn entries(times: &[i64]) -> Vec<Option<DeclarationEntry>> {
     let mut entries = vec![None];
     for &time in times {
-        for choice in [Choice::None, SKIP, SKIP_KEYS, FIRST, SECOND] {
+        for choice in [Choice::Missing, Choice::Off, SKIP, SKIP_KEYS, FIRST, SECOND] {
             let entry = |is_suspended| Some(DeclarationEntry { time, choice, is_suspended });
             entries.extend([false, true].map(entry));
         }
@@ -97,18 +97,17 @@ fn records() -> Vec<Recorded> {
     let mut records = Vec::new();
     for declarations in declarations() {
         for registration in [None, Some(FIRST)] {
-            records.extend(databases.iter().map(|&new| Recorded {
-                declarations,
-                registration,
-                new,
-            }));
+            for &new in &databases {
+                let recorded = Recorded { declarations, registration, new, ..Recorded::default() };
+                records.extend([recorded, Recorded { is_cluster: true, ..recorded }]);
+            }
         }
     }
     records
 }
 
 fn cases() -> Vec<Case> {
-    let protections = [Choice::None, SKIP, SKIP_KEYS, FIRST].map(|it| Some(it.declaration()));
+    let protections = [Choice::Missing, SKIP, SKIP_KEYS, FIRST].map(|it| Some(it.declaration()));
     let other = Database { has_tag: false, ..INTACT };
     let formers = [Former::Kept, Former::Lost, Former::Given(INTACT), Former::Given(other)];
 
@@ -139,6 +138,10 @@ fn an_accepted_request_ends_with_its_protection_everywhere_and_on_disk() {
     for_all(applies, |case| {
         assert_eq!(Some(case.next().declaration()), case.wanted, "{case:#?}");
         if let Some((side, next)) = case.decision() {
+            // Losing the choice to stay unprotected only refuses the clients.
+            if case.former == Former::Kept && !case.current().protects() && !next.protects() {
+                return case.assert_order(&[ChangeStep::Decide(side, next), ChangeStep::Spread]);
+            }
             case.assert_order(&[
                 ChangeStep::Decide(side, next),
                 ChangeStep::Spread,
@@ -149,6 +152,64 @@ fn an_accepted_request_ends_with_its_protection_everywhere_and_on_disk() {
         }
         if case.next().is_independent() {
             case.assert_order(&[ChangeStep::Spread, ChangeStep::Reconcile]);
+        }
+    });
+}
+
+#[test]
+fn a_cluster_is_unprotected_only_on_request() {
+    let applies = |case: &Case| case.result.is_ok() && case.recorded.is_cluster;
+    for_all(applies, |case| {
+        let is_chosen = case.wanted == Some(Declaration::Off) || case.current() == Choice::Off;
+        assert!(case.next().protects() || (is_chosen && case.next() == Choice::Off), "{case:#?}");
+    });
+}
+
+#[test]
+fn a_cluster_without_a_choice_gets_the_default() {
+    let applies = |case: &Case| {
+        let is_plain = case.wanted.is_none() && case.former == Former::Kept;
+        let is_open = case.current() == Choice::Missing && case.recorded.required().is_none();
+        case.recorded.is_cluster && is_plain && is_open
+    };
+    for_all(applies, |case| {
+        let candidate = case.recorded.new.and_then(|new| new.candidate);
+        assert_eq!(case.next(), candidate.unwrap_or(SKIP), "{case:#?}");
+    });
+}
+
+#[test]
+fn the_note_is_written_last() {
+    let applies = |case: &Case| case.recorded.is_cluster && !case.steps().is_empty();
+    for_all(applies, |case| {
+        let note = ChangeStep::Note(case.next().declaration());
+        assert_eq!(case.steps().last(), Some(&note), "{case:#?}");
+    });
+}
+
+#[test]
+fn keys_are_checked_before_skipping_would_refuse_them() {
+    let applies = |case: &Case| case.next() == SKIP && case.current() != SKIP;
+    for_all(applies, |case| {
+        let is_change = |step: &&ChangeStep| {
+            matches!(step, ChangeStep::CheckKeys | ChangeStep::Suspend(_) | ChangeStep::Decide(..))
+        };
+        assert_eq!(case.steps().iter().find(is_change), Some(&ChangeStep::CheckKeys), "{case:#?}");
+    });
+}
+
+#[test]
+fn no_change_replaces_a_lost_declaration() {
+    let applies =
+        |case: &Case| case.recorded.is_cluster && case.recorded.declarations.store.is_none();
+    for_all(applies, |case| {
+        let with_lost = |lost| plan(&Recorded { lost, ..case.recorded }, case.wanted, case.former);
+        assert_eq!(with_lost(Some(SKIP.declaration())), Err(Refusal::Lost), "{case:#?}");
+        assert_eq!(with_lost(Some(Declaration::Off)), Err(Refusal::Lost), "{case:#?}");
+
+        // A watermark store is declared again, or given up explicitly.
+        if case.former == Former::Kept && with_lost(Some(Declaration::Independent)).is_ok() {
+            assert!(case.next().is_independent(), "{case:#?}");
         }
     });
 }

@@ -22,6 +22,8 @@ impl<I: Input> Recovery<I> {
     /// changes are on disk. Fails if any plan is blocked or fails.
     #[doc(hidden)]
     pub async fn apply(&mut self) -> Result<(), Error> {
+        self.check_emptied_store()?;
+
         let began = Instant::now();
         if self.is_unanswered {
             // The operator has yet to say whether the evidence is complete, so block the plans that
@@ -58,7 +60,8 @@ impl<I: Input> Recovery<I> {
         }
 
         let catalog = self.catalog.clone();
-        try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
+        try_join(disk::await_sync(&catalog, began), self.await_skip()).await?;
+        self.restore_protection().await
     }
 
     /// Ends the remaining stops for a restore (S39): those of sequences that needed no change, and
@@ -102,11 +105,11 @@ impl<I: Input> Recovery<I> {
     /// rows are on disk (S33). Fails if a crash has undone the recovery.
     ///
     /// The skip runs only after the recovery, because moving the rows earlier would hide a restore.
-    async fn await_skip(&mut self) -> Result<(), Error> {
+    pub(super) async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
         let entered = match skipping::enter_if_declared(&catalog).await {
             // The store is not known to skip, and the operator has accepted unreadable sources.
-            Err(_) if self.options.ignore_unreadable && !catalog.store.guard().is_declared() => {
+            Err(_) if self.options.ignore_unreadable && !catalog.store.guard().skips() => {
                 return Ok(());
             }
             entered => entered.map_err(Error::after_change)?,

@@ -27,8 +27,10 @@ impl<I: Input> Recovery<I> {
         let needs_consent = |(candidate, is_in_doubt): (&Candidate, &bool)| {
             *is_in_doubt && !candidate.options.is_in_doubt && candidate.would_gain_gaps()
         };
-        self.is_unanswered =
-            answer == Unstated && self.candidates.iter().zip(&in_doubt).any(needs_consent);
+        // The same goes for an emptied store, because its evidence may lack whole sequences.
+        let needs_answer = self.lost_protection.is_some()
+            || self.candidates.iter().zip(&in_doubt).any(needs_consent);
+        self.is_unanswered = answer == Unstated && needs_answer;
 
         let mut candidates = std::mem::take(&mut self.candidates);
         for (candidate, is_in_doubt) in candidates.iter_mut().zip(in_doubt) {

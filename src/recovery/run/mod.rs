@@ -8,6 +8,7 @@ mod apply;
 mod candidate;
 mod data;
 mod doubt;
+mod emptied;
 mod existing_table;
 mod gather;
 mod hosts;
@@ -29,6 +30,7 @@ use super::options::Completeness::{Complete, Incomplete};
 use super::{Plan, RecoveryOptions, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, Suggestion, invalid};
+use crate::evidence::{Declaration, lost_declaration};
 use crate::values::SequenceName;
 
 /// Recovers the sequences of a store, as `lseq recover` does.
@@ -71,6 +73,8 @@ pub struct Recovery<I = ()> {
     has_new_loss: bool,
     /// Whether the operator must say if the evidence is complete.
     is_unanswered: bool,
+    /// The protection whose declaration the store has lost, as in a `TRUNCATE`.
+    lost_protection: Option<Declaration>,
 }
 
 impl Recovery {
@@ -94,6 +98,7 @@ impl<I: Input> Recovery<I> {
             unlisted: Vec::new(),
             has_new_loss: false,
             is_unanswered: false,
+            lost_protection: None,
         }
     }
 
@@ -216,6 +221,9 @@ impl<I: Input> Recovery<I> {
     /// Fails unless the latest plans show every sequence that is not exempt to be healthy.
     #[doc(hidden)]
     pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {
+        if self.lost_protection.is_some() {
+            return Err(self.catalog.store.refused(lost_declaration()));
+        }
         for candidate in self.candidates.iter().filter(|candidate| !is_exempt(&candidate.name)) {
             let plan = candidate.plan().map_err(Error::clone)?;
             let is_stopped = self.margins.is_open(&candidate.name);
@@ -265,6 +273,7 @@ impl<I: Input> Recovery<I> {
         self.candidates.clear();
         self.has_new_loss = false;
         self.is_unanswered = false;
+        self.lost_protection = None;
         Ok(())
     }
 }

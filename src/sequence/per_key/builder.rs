@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::cache::Cache;
 use super::missing_feature::warn_without_sqlite;
 use super::{Inner, PerKeySequence};
-use crate::catalog::Catalog;
+use crate::catalog::protection;
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::Parent;
@@ -95,9 +95,10 @@ impl PerKeySequenceBuilder {
         let policy = options.policy()?;
         let deadline = deadline(policy.timeout)?;
         let protocol = options.protocol(deadline).await?;
+        let catalog = options.catalog();
+        protection::check_declared(&catalog).await?;
 
         if options.create {
-            let catalog = Catalog::new(&options.store);
             match catalog.create_per_key(protocol.name(), Definition::default()).await {
                 Ok(_) | Err(Error::AlreadyExists { .. }) => {}
                 Err(error) => return Err(error),
@@ -106,7 +107,6 @@ impl PerKeySequenceBuilder {
 
         let opening = Parent::open(protocol, deadline);
         let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
-        options.store.guard().warn_if_unprotected();
         warn_without_sqlite(&options.store);
 
         Ok(PerKeySequence(Arc::new(Inner {

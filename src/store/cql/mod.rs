@@ -5,6 +5,7 @@
 //! unchanged: see [`CqlStore::from_session`].
 
 mod cause;
+mod cluster;
 mod connection;
 mod executor;
 mod failure;
@@ -28,7 +29,6 @@ mod topology;
 mod waiting_list;
 mod watermarks;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,18 +50,20 @@ use self::liveness::Liveness;
 pub use self::rows::OwnedRow;
 use self::rows::{Counter, Creation, Lease};
 #[doc(hidden)]
+pub use self::schema::TableSchema;
+#[doc(hidden)]
 pub use self::schema::check::missing_keyspace_hint;
-pub use self::schema::{Replication, Schema, SchemaPlan};
+pub use self::schema::{Replication, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;
 use self::topology::Discovery;
 use super::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
-    Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WaitingList,
-    WatermarkStore,
+    Change, Cluster, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row,
+    Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
-use crate::runtime::{BoxFuture, boxed};
+use crate::runtime::boxed;
+pub use crate::schema::Schema;
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -297,6 +299,7 @@ impl Store for CqlStore {
     }
 
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+        super::cluster::announce();
         Box::pin(schema::check::check(&self.executor, deadline))
     }
 
@@ -443,20 +446,8 @@ impl Store for CqlStore {
         Box::pin(self.read_identity(deadline))
     }
 
-    fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
-        Some(Box::pin(self.poll_nodes(previous, deadline)))
-    }
-
-    fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
-        Some(Box::pin(self.discovery.host_ids(deadline)))
-    }
-
-    fn replicas(&self) -> Option<&dyn Replicas> {
-        Some(self)
-    }
-
-    fn waiting_list(&self) -> Option<&dyn WaitingList> {
-        Some(self)
+    fn cluster(&self) -> Option<Cluster<'_>> {
+        Some(self.into())
     }
 
     fn notices(&self) -> Option<&dyn Notices> {

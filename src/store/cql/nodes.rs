@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::schema::query::Query;
 use super::{CqlStore, identify};
+use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
 use crate::server::Product;
@@ -133,9 +134,12 @@ fn unknown_to_driver(count: usize) -> StoreError {
 fn unwatchable(cause: &StoreError) -> StoreError {
     let message =
         format!("crashes cannot be detected, because no node reports its start time: {cause}");
-    refused(message).with_hint(
-        "connect to the nodes without a proxy, or protect the store with a watermark store",
-    )
+    refused(message).with_hint(format!(
+        "connect to the nodes without a proxy, or set LSEQ_WATERMARK_STORE to a SQL database \
+             and run {}. To accept instead that a crash can repeat IDs, add `--protection off` to \
+             that command",
+        Suggestion::Init
+    ))
 }
 
 /// Replaces the default periods in `status`. After an error, it keeps what was learned until then.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::rows::{Creation, CreationFromAll, Lease, OwnedRow};
-use super::schema::check::read_format;
+use super::schema::check::read_meta;
 use super::statements::Action;
 use super::{CqlStore, list};
 use crate::store::{DurableWatermark, Replicas, Row, StoreError, StoreFuture, Swapped};
@@ -97,7 +97,7 @@ impl Replicas for CqlStore {
 
     fn list_from_all(&self, deadline: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
         Box::pin(async move {
-            read_format(&self.executor, Action::ReadFormatAll, deadline).await?;
+            read_meta(&self.executor, Action::ReadFormatAll, deadline).await?;
             list::list::<CreationFromAll>(&self.executor, None, u32::MAX, deadline).await
         })
     }

@@ -10,7 +10,7 @@ use scylla::statement::{Consistency, SerialConsistency, Statement};
 use scylla::value::CqlValue;
 use uuid::Uuid;
 
-use super::tables::{FORMAT, FORMAT_KEY, Tables};
+use super::tables::{FORMAT, FORMAT_KEY, PROTECTION_KEY, Tables};
 use crate::store::lease::FREE_LEASE_RETENTION;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, StoreError, StoreErrorKind};
 use crate::values::{Definition, SequenceName};
@@ -98,6 +98,8 @@ pub(super) enum Action {
     ReadFormatQuorum,
     ReadFormatAll,
     WriteFormat,
+    ReadProtection,
+    WriteProtection,
 
     ReadLease,
     ReadLeaseAll,
@@ -168,6 +170,8 @@ impl Action {
             Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
             Self::ReadFormat | Self::ReadFormatQuorum => "reading the format version",
             Self::WriteFormat => "writing the format version",
+            Self::ReadProtection => "reading the note of the protection",
+            Self::WriteProtection => "noting the protection",
             Self::ReadLease | Self::PeekLease => "reading the lease",
             Self::GrantFirst | Self::GrantPartial | Self::GrantNext => "acquiring the lease",
             Self::Renew => "renewing the lease",
@@ -200,9 +204,12 @@ impl Action {
             | Self::ListFirstCreationsAll
             | Self::ListCreationsAfterAll
             | Self::ReplaceCreation => Tables::SEQUENCES,
-            Self::ReadFormat | Self::ReadFormatQuorum | Self::ReadFormatAll | Self::WriteFormat => {
-                Tables::META
-            }
+            Self::ReadFormat
+            | Self::ReadFormatQuorum
+            | Self::ReadFormatAll
+            | Self::WriteFormat
+            | Self::ReadProtection
+            | Self::WriteProtection => Tables::META,
             Self::ReadLease
             | Self::ReadLeaseAll
             | Self::PeekLease
@@ -307,6 +314,13 @@ impl Action {
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"
             ),
+            Self::ReadProtection => {
+                format!("SELECT value FROM {table} WHERE key = '{PROTECTION_KEY}'")
+            }
+            // The condition also holds for a missing row, which the update then creates.
+            Self::WriteProtection => {
+                format!("UPDATE {table} SET value = ? WHERE key = '{PROTECTION_KEY}' IF value != ?")
+            }
 
             Self::ReadLease | Self::ReadLeaseAll | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")

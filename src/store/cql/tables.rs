@@ -5,6 +5,7 @@ use scylla::frame::response::result::TableSpec;
 /// The key of the `lseq_meta` row that holds the format version.
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const FORMAT: &str = "1";
+pub(super) const PROTECTION_KEY: &str = "protection";
 
 /// The keyspace and table prefix of a store.
 #[derive(Clone, Debug)]

@@ -353,16 +353,6 @@ impl Store for SqliteStore {
         }))
     }
 
-    // For wrapper stores that forward to the old method name.
-    fn bear<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        row: &'a Row,
-        deadline: Instant,
-    ) -> Option<StoreFuture<'a, Swapped>> {
-        self.create_at_once(name, row, deadline)
-    }
-
     fn swap<'a>(
         &'a self,
         name: &'a SequenceName,

@@ -12,9 +12,9 @@ use super::store::{Delivery, REQUEST_TIMEOUT, Servers, SimulatedStore};
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WaitingList, WatermarkStore,
-    WriteTimes,
+    Change, Cluster, ClusterBackend, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices,
+    Row, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep,
+    WaitingList, WatermarkStore, WriteTimes,
 };
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -174,6 +174,24 @@ impl SimulatedConnection {
     }
 }
 
+impl ClusterBackend for SimulatedConnection {
+    fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        let cluster = self.state().options.cluster.clone()?;
+        Some(Box::pin(async move {
+            let nodes = cluster.view(self.state().partitioned_until <= Some(Instant::now()));
+            // A silent node may keep the client waiting for its timeout.
+            let longest = if nodes.all.values().all(Option::is_some) { 10 } else { 1_000 };
+            tokio::time::sleep(self.0.servers.rng.millis(1..=longest)).await;
+            self.wait_until_running().await;
+            nodes
+        }))
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        Some(self)
+    }
+}
+
 impl Store for SimulatedConnection {
     fn location(&self) -> String {
         "simulated:".to_owned()
@@ -194,24 +212,12 @@ impl Store for SimulatedConnection {
         Some(Arc::new(SimulatedWatermarks { connection: self.clone(), storage, recent, upkeep }))
     }
 
-    fn waiting_list(&self) -> Option<&dyn WaitingList> {
-        Some(self)
+    fn cluster(&self) -> Option<Cluster<'_>> {
+        Some(self.into())
     }
 
     fn notices(&self) -> Option<&dyn Notices> {
         self.state().options.has_notices.then_some(self)
-    }
-
-    fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
-        let cluster = self.state().options.cluster.clone()?;
-        Some(Box::pin(async move {
-            let nodes = cluster.view(self.state().partitioned_until <= Some(Instant::now()));
-            // A silent node may keep the client waiting for its timeout.
-            let longest = if nodes.all.values().all(Option::is_some) { 10 } else { 1_000 };
-            tokio::time::sleep(self.0.servers.rng.millis(1..=longest)).await;
-            self.wait_until_running().await;
-            nodes
-        }))
     }
 
     fn read<'a>(

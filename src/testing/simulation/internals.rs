@@ -21,7 +21,7 @@ pub async fn seeded_follower(store: &StoreHandle, rng: &Chance) -> Follower {
 
 /// Starts a client whose background work draws its random numbers from `rng`.
 pub async fn seeded_client(store: &StoreHandle, rng: &Chance) -> Result<Client, Error> {
-    Client::start(store.clone(), TIMEOUT, false, None, Arc::new(rng.clone())).await
+    Client::start(store.clone(), TIMEOUT, None, Arc::new(rng.clone())).await
 }
 
 /// Returns whether an automatic recovery wrote `row`.

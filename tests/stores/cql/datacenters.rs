@@ -1,6 +1,7 @@
 //! A cluster whose second datacenter holds no replicas, or cannot be reached.
 
 use lamport_seq::Error;
+use lamport_seq::store::ClusterBackend as _;
 use lamport_seq::store::cql::{CqlStore, Schema};
 use lamport_seq::store::{Nodes, Store as _};
 use test_support::assert_contains;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::store::ClusterBackend as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::errors::DbError;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
-    Store, StoreError, StoreFuture, StoreIdentity, Swapped, WaitingList, WatermarkStore,
+    Change, Cluster, ClusterBackend, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices,
+    ProtectionNote, Records, Replicas, Row, Store, StoreError, StoreFuture, StoreIdentity, Swapped,
+    WaitingList, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;
@@ -18,6 +19,28 @@ pub type StoreResult<T> = Result<T, StoreError>;
 /// Adapts an [`Interceptor`] to the [`Store`] trait.
 #[derive(Clone, Debug)]
 pub struct Intercepted<I>(pub I);
+
+impl<I: Interceptor> ClusterBackend for Intercepted<I> {
+    fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        self.0.nodes()
+    }
+
+    fn host_ids(&self, _: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+        self.0.host_ids()
+    }
+
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        self.0.replicas()
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        self.0.waiting_list()
+    }
+
+    fn protection_note(&self) -> Option<&dyn ProtectionNote> {
+        self.0.protection_note()
+    }
+}
 
 /// Defines [`Interceptor`] and its adapter from one list of operations.
 macro_rules! operations {
@@ -79,23 +102,28 @@ macro_rules! operations {
                 self.inner().identity(deadline)
             }
 
-            /// Intercepts `Store::host_ids`.
+            /// Intercepts [`ClusterBackend::host_ids`].
             fn host_ids(&self) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
                 None
             }
 
-            /// Intercepts `Store::nodes`.
+            /// Intercepts [`ClusterBackend::nodes`].
             fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
                 None
             }
 
-            /// Intercepts `Store::replicas`.
+            /// Intercepts [`ClusterBackend::replicas`].
             fn replicas(&self) -> Option<&dyn Replicas> {
                 None
             }
 
-            /// Intercepts `Store::waiting_list`.
+            /// Intercepts [`ClusterBackend::waiting_list`].
             fn waiting_list(&self) -> Option<&dyn WaitingList> {
+                None
+            }
+
+            /// Intercepts [`ClusterBackend::protection_note`].
+            fn protection_note(&self) -> Option<&dyn ProtectionNote> {
                 None
             }
 
@@ -163,20 +191,8 @@ macro_rules! operations {
                 self.0.identity(deadline)
             }
 
-            fn host_ids(&self, _: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
-                self.0.host_ids()
-            }
-
-            fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
-                self.0.nodes()
-            }
-
-            fn replicas(&self) -> Option<&dyn Replicas> {
-                self.0.replicas()
-            }
-
-            fn waiting_list(&self) -> Option<&dyn WaitingList> {
-                self.0.waiting_list()
+            fn cluster(&self) -> Option<Cluster<'_>> {
+                Some(self.into())
             }
 
             fn notices(&self) -> Option<&dyn Notices> {

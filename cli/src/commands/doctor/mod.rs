@@ -49,10 +49,6 @@ pub(crate) struct Args {
     /// configuration file
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     accept: Vec<String>,
-    /// Assume that every server runs with --auto-recover; `auto_recover = true` under `[serve]` in
-    /// the configuration file does the same
-    #[arg(long, hide_short_help = true)]
-    auto_recover: bool,
     /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
@@ -129,7 +125,6 @@ impl Args {
             Options::default().timeout(connection.timeout()).scan(self.scan.options(&connection));
         let options = if self.all { options.all() } else { options };
         let options = if self.key_spellings { options.key_spellings() } else { options };
-        let options = options.auto_recover(self.auto_recover || context.tables()?.auto_recover());
 
         let mut progress = progress_bar(context.printer);
         let examine =
@@ -162,7 +157,10 @@ fn print(report: &Report, connection: &Connection, context: &Context) -> Result<
 
 /// Describes the store. One that is too damaged to show its protection still gets its report.
 fn heading(report: &Report, connection: &Connection) -> String {
-    let protection = protection::read(connection).map_or("unknown", protection::name);
+    let protection = match protection::read(connection) {
+        Ok(recorded) => recorded.map_or("none", protection::name),
+        Err(_) => "unknown",
+    };
     let location = connection.store.location();
 
     match report.subject.as_str() {

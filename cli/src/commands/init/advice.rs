@@ -1,6 +1,6 @@
 //! Shows the findings of `lseq doctor` that matter before a store is used.
 //!
-//! The advice depends on the store's protection against lost writes, its `Declaration`: none,
+//! The advice depends on the store's protection against lost writes, its `Declaration`: `off`,
 //! skipping ahead after a crash (`Skip`), or a watermark store (`Independent`).
 
 use lamport_seq::__private::settings::Settings;
@@ -39,42 +39,33 @@ pub(super) fn on_cluster(context: &Context, findings: &[Finding]) {
     }
 }
 
-/// Whether the operator must choose a protection before using the store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Readiness {
-    NeedsProtection,
-    Ready,
-}
-
 /// Warns if the store's protection does not cover a crash, a node change or one of its sequences.
-///
-/// Returns `NeedsProtection` if a crash can lose writes and no protection has been chosen.
 pub(super) fn on_protection(
     context: &Context,
     settings: &Settings,
     findings: &[Finding],
     request: &Request,
     is_dry_run: bool,
-) -> Readiness {
+) {
     let mut risks = findings.iter().filter(|finding| depends_on_protection(finding));
     // The level matters, because on ScyllaDB the crash finding is only advice: a crash loses no
     // reservation there.
     let loses_writes = risks.clone().any(|risk| risk.id == CRASH && risk.level == Level::Danger);
     let node_change = risks.find(|risk| risk.id != CRASH);
     if !loses_writes && node_change.is_none() {
-        return Readiness::Ready;
+        return;
     }
 
-    // A protection that cannot be read counts as none.
+    // In a dry run, the store may not exist yet.
     let connection = context.connect_with(settings.clone(), IfMissing::Fail).ok();
     let declared = connection
         .as_ref()
         .and_then(|connection| connection.wait(admin::read_protection(&connection.catalog())).ok());
-    let protection = request.outcome(declared.unwrap_or_default());
+    let protection = request.outcome(declared.flatten(), settings);
 
-    if protection == Declaration::None && loses_writes {
-        ask_for_protection(context, is_dry_run);
-        return Readiness::NeedsProtection;
+    if protection == Declaration::Off && loses_writes {
+        context.printer.warning("the protection is `off`, so a crash can cause duplicate IDs");
+        return;
     }
 
     // Skip-ahead covers only crashes. Without a watermark store, a change of nodes needs care.
@@ -101,20 +92,5 @@ pub(super) fn on_protection(
         && !is_dry_run
     {
         skip_obstacles::warn_of_all(context, &connection, protection);
-    }
-    Readiness::Ready
-}
-
-fn ask_for_protection(context: &Context, is_dry_run: bool) {
-    const RISK: &str = "a crash can cause duplicate IDs until you choose a protection";
-    let warn = |text: String| context.printer.warning(&on_the_same_store(&text, context));
-
-    // After a dry run, the keyspace that the commands need may not exist.
-    if is_dry_run {
-        warn(format!("{RISK} with --protection; docs/guarantee.md compares the two"));
-    } else {
-        warn(format!("{RISK}; docs/guarantee.md compares the two"));
-        warn(format!("with the cluster alone, run {}", Suggestion::Protect));
-        warn(format!("with a SQL database, run {}", Suggestion::AddIndependentStore));
     }
 }

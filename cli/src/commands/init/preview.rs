@@ -25,10 +25,9 @@ const NEW_BACKUP: &str = "take a new snapshot of the store after the change, bec
     still requires the old watermark store";
 
 /// Describes the protection of a store whose schema has yet to be created or completed.
-pub(super) fn of_new_store(context: &Context, request: &Request) {
-    if let Some(wanted) = request.wanted {
-        context.printer.note(&format!("the protection would be {}", name(wanted)));
-    }
+pub(super) fn of_new_store(context: &Context, settings: &Settings, request: &Request) {
+    let protection = request.outcome(None, settings);
+    context.printer.note(&format!("the protection would be {}", name(protection)));
 }
 
 /// Describes what `request` would do to an initialized store. Fails if it would be refused, as far
@@ -39,11 +38,14 @@ pub(super) fn of_change(
     request: &Request,
 ) -> anyhow::Result<()> {
     let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
-    let current = connection.wait(admin::read_protection(&connection.catalog()))?;
-    let next = request.outcome(current);
+    let recorded = connection.wait(admin::read_protection(&connection.catalog()))?;
+    let next = request.outcome(recorded, settings);
+    let current = recorded.unwrap_or_default();
 
     let printer = context.printer;
-    if next != current {
+    if recorded.is_none() {
+        printer.note(&format!("the protection would be {}", name(next)));
+    } else if next != current {
         printer.note(&format!(
             "the protection would change from {} to {}",
             name(current),
@@ -58,18 +60,18 @@ pub(super) fn of_change(
         printer.note(consequence);
     }
 
-    // Warn about the sequences that skip-ahead cannot protect. When it replaces a watermark store,
-    // treat keys as allowed here, because the check below refuses them with a more suitable hint.
-    let judged_by = match (current, next) {
-        (Declaration::Independent, Declaration::Skip { .. }) => {
-            Declaration::Skip { allows_keys: true }
-        }
+    // Warn about the sequences that skip-ahead cannot protect. Treat keys as allowed in a change,
+    // because the check below refuses them with a more suitable hint.
+    let judged_by = match next {
+        Declaration::Skip { .. } if next != current => Declaration::Skip { allows_keys: true },
         _ => next,
     };
     skip_obstacles::warn_of_all(context, &connection, judged_by);
 
     // Only a change that ends without a watermark store can be checked in advance.
-    if next != Declaration::Independent && (request.wanted.is_some() || request.is_removal) {
+    if next != Declaration::Independent
+        && (request.wanted.is_some() || request.is_removal || recorded.is_none())
+    {
         protection::check(context, settings, request)?;
     }
     Ok(())
@@ -87,7 +89,7 @@ fn consequences(
         (Skip { .. }, Independent) => &[PAUSE, RESTART_WITH],
         (_, Independent) => &[RESTART_WITH],
         (Independent, _) => &[PAUSE, RESTART_WITHOUT, RESTORE, NEW_BACKUP],
-        (Declaration::None, Skip { .. }) => &[RESTORE],
+        (Declaration::Off, Skip { .. }) => &[RESTORE],
         _ => &[],
     }
 }

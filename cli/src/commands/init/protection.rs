@@ -30,11 +30,12 @@ const UNREAD: &str = "the old watermark store was not read; if the store has los
 #[derive(Debug, clap::Args)]
 pub(super) struct ProtectionArgs {
     /// How every client must deal with lost writes; see docs/guarantee.md [default: `independent`
-    /// if --watermark-store names a SQL server, otherwise unchanged]
+    /// if --watermark-store names a SQL server, otherwise the recorded protection, or else
+    /// `skip-ahead` for a cluster]
     #[arg(long, value_name = "KIND", value_enum)]
     protection: Option<Protection>,
-    /// With `--protection skip-ahead`, accept that a crash can repeat the numbers of keys
-    #[arg(long, requires = "protection", hide_short_help = true)]
+    /// Use `skip-ahead`, and accept that a crash can repeat the numbers of keys
+    #[arg(long, hide_short_help = true)]
     allow_unsafe_keys: bool,
     /// Copy the watermark store at this URL to --watermark-store, which replaces it. Pass `lost`
     /// if the old database is permanently gone
@@ -51,9 +52,8 @@ enum Protection {
     /// Record every reservation in the watermark store too
     Independent,
     /// Skip ahead after a crash of the cluster
-    #[value(alias = "skip")]
     SkipAhead,
-    /// Leave it to the settings of each client
+    /// Accept that a crash can repeat IDs; for throwaway nodes, or nodes behind a proxy
     Off,
 }
 
@@ -69,18 +69,25 @@ pub(super) struct Request {
 }
 
 impl Request {
-    /// Returns whether the command concerns only the schema.
+    /// Returns whether the operator has said nothing about the protection.
     pub(super) fn is_empty(&self) -> bool {
         self.wanted.is_none() && self.independent.is_none() && !self.is_removal
     }
 
-    /// Returns the protection that a store with the `current` one has after this request.
-    pub(super) fn outcome(&self, current: Declaration) -> Declaration {
-        match self.wanted {
-            Some(wanted) => wanted,
-            None if self.is_removal && current == Declaration::Independent => Declaration::None,
-            None => current,
+    /// Returns the protection that a store with the `recorded` one has after this request.
+    pub(super) fn outcome(&self, recorded: Option<Declaration>, store: &Settings) -> Declaration {
+        let kept = recorded.filter(|kept| !self.is_removal || *kept != Declaration::Independent);
+        match self.wanted.or(kept) {
+            Some(protection) => protection,
+            None if store.file().is_some() => Declaration::Off,
+            None => self.of_new_cluster(),
         }
+    }
+
+    /// Returns the protection that this request gives to a cluster that has none.
+    pub(super) fn of_new_cluster(&self) -> Declaration {
+        let can_claim = self.independent.as_ref().is_some_and(Independent::can_claim);
+        self.wanted.unwrap_or(Declaration::default_for_cluster(can_claim))
     }
 
     fn gives_up_former(&self) -> bool {
@@ -149,10 +156,12 @@ impl ProtectionArgs {
     /// Returns the protection that the operator has chosen, if any.
     fn wanted(&self, independent: Option<&Independent>) -> Result<Option<Declaration>, Failure> {
         let is_sql = !matches!(independent, None | Some(Independent::Store(_)));
-        let is_file =
-            matches!(independent, Some(Independent::Store(store)) if store.file().is_some());
+        let can_claim = independent.is_some_and(Independent::can_claim);
 
-        let implied = self.replace_watermark_store.as_ref().map(|_| Protection::Independent);
+        let implied = match self.replace_watermark_store {
+            Some(_) => Some(Protection::Independent),
+            None => self.allow_unsafe_keys.then_some(Protection::SkipAhead),
+        };
         match self.protection.or(implied) {
             Some(Protection::SkipAhead) => {
                 Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys }))
@@ -161,14 +170,14 @@ impl ProtectionArgs {
                 let message = "--allow-unsafe-keys applies only to `--protection skip-ahead`";
                 Err(Failure::usage(message).hint("nothing was changed; omit that option"))
             }
-            Some(Protection::Independent) if !is_sql && !is_file => {
+            Some(Protection::Independent) if !can_claim => {
                 let message = "this protection needs a watermark store in PostgreSQL, MySQL, \
                                MariaDB or SQLite";
                 let hint = "nothing was changed; set LSEQ_WATERMARK_STORE to the URL of one";
                 Err(Failure::usage(message).hint(hint))
             }
             Some(Protection::Independent) => Ok(Some(Declaration::Independent)),
-            Some(Protection::Off) => Ok(Some(Declaration::None)),
+            Some(Protection::Off) => Ok(Some(Declaration::Off)),
             None => Ok(is_sql.then_some(Declaration::Independent)),
         }
     }
@@ -202,7 +211,7 @@ pub(super) fn apply(
     let wanted = request.wanted;
     let gives_up_former = request.gives_up_former();
 
-    let mut has_work = wanted.is_some() || gives_up_former;
+    let mut has_work = wanted.is_some() || gives_up_former || settings.file().is_none();
     let mut created = None;
     // `request.connect` never creates a SQLite watermark store, because an empty file would hide
     // the loss of evidence. Create it here, unless the operator has chosen another protection.
@@ -237,7 +246,7 @@ pub(super) fn apply(
         (Declaration::Independent, _) => {
             printer.note("every client must claim its IDs in the watermark store");
         }
-        (Declaration::Skip { .. }, _) => {
+        (Declaration::Skip { .. }, None) => {
             printer.note(connection.wait(describe_skip(&connection.client().catalog())));
         }
         (_, Some(path)) => printer.note(&format!(
@@ -246,7 +255,7 @@ pub(super) fn apply(
         )),
         // No change was requested, so there is nothing to announce.
         _ if wanted.is_none() && !gives_up_former => {}
-        _ => printer.note("each client follows its own settings after lost writes"),
+        _ => printer.note("the protection is `off`"),
     }
 
     Ok(reconciled)

@@ -66,7 +66,7 @@ impl Table {
         let protection = connection.wait(admin::read_protection(&catalog))?;
         match holders.as_slice() {
             [schema] => self.select(schema.clone())?,
-            [] if protection != Declaration::Independent => self.find_for_role()?,
+            [] if protection != Some(Declaration::Independent) => self.find_for_role()?,
             _ => self.check_no_other_schema()?,
         }
         Ok(())

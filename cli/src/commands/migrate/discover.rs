@@ -98,7 +98,7 @@ pub(crate) struct Args {
     ignored: Vec<String>,
     /// How many more IDs the source may issue [default: one million or 30 days' worth, less for a
     /// small column]
-    #[arg(long = "headroom", alias = "head-room", value_name = "N", allow_negative_numbers = true)]
+    #[arg(long = "headroom", value_name = "N", allow_negative_numbers = true)]
     head_room: Option<u64>,
     /// How long to measure the source's ID rate; ignored with --headroom
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]

@@ -9,7 +9,6 @@ use lamport_seq::recovery::{Action, Concern, Plan, Source, Target};
 use super::Run;
 use super::args::Args;
 use super::output::{self, line};
-use crate::commands::create::warn_if_unprotected;
 use crate::key_report::{self, counted};
 
 /// Formats the plan of one sequence: where its table ends, and where the sequence continues.
@@ -75,7 +74,6 @@ impl Run<'_> {
             if self.any(|plan| plan.action == Action::Advance) {
                 self.note(super::summary::RESUME);
             }
-            warn_if_unprotected(self.context, self.connection);
             return;
         }
 

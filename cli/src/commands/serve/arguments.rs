@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::settings::{Config, Password, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
@@ -75,10 +76,6 @@ pub(crate) struct Args {
     /// require it
     #[arg(long)]
     require_tls: bool,
-    /// Recover sequences after a crash of the store, without an operator; see
-    /// docs/reference/without-protection.md
-    #[arg(long, hide_short_help = true)]
-    auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME")]
     only: Vec<SequenceName>,
@@ -182,7 +179,11 @@ impl Args {
             "public_metrics" => self.public_metrics = boolean()?,
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
-            "auto_recover" => self.auto_recover = boolean()?,
+            // Debian keeps a configuration file that was edited, so this key needs its upgrade step.
+            "auto_recover" => {
+                let init = Suggestion::Init;
+                return Err(format!("no longer an option; remove it, and run {init}").into());
+            }
             "only" => self.only.push(value.parse()?),
             "view" => self.view.push(view(value)?),
             "create" => self.create.push(value.parse()?),
@@ -248,7 +249,6 @@ impl Args {
         let mut config = ServerConfig::new(options)
             .install_recorder(true)
             .public_metrics(self.public_metrics || file.public_metrics)
-            .auto_recover(self.auto_recover || file.auto_recover)
             .accept_findings(file.accepted_findings.clone())
             .require_tls(self.require_tls || file.require_tls);
 

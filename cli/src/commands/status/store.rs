@@ -23,8 +23,10 @@ pub(super) fn run(context: &Context) -> anyhow::Result<()> {
     let shown = context.printer.answer(status.text(), &status.object());
     status.sequences.warn(context, &connection);
 
-    if status.crash == Effect::Unsafe {
-        let message = "a crash can cause duplicate IDs until you choose a protection";
+    if status.protection.is_none() {
+        connection.wait(admin::check_declared(&connection.client().catalog()))?;
+    } else if status.crash == Effect::Unsafe {
+        let message = "the protection is `off`, so a crash can cause duplicate IDs";
         let hint = format!(
             "with the cluster alone, run {}; with a SQL database, run {}",
             Suggestion::Protect,
@@ -100,7 +102,8 @@ fn node_change(connection: &Connection, protection: Declaration) -> Option<&'sta
 struct StoreStatus {
     sequences: Sequences,
     location: String,
-    protection: Declaration,
+    /// `None` for a cluster that has none, and so reserves nothing.
+    protection: Option<Declaration>,
     /// `None` unless the protection requires a watermark store.
     watermark_store: Option<String>,
     crash: Effect,
@@ -113,7 +116,8 @@ impl StoreStatus {
     fn read(connection: &Connection) -> Result<Self, Error> {
         let store = &connection.store;
         let catalog = connection.client().catalog();
-        let protection = protection::read(connection)?;
+        let recorded = protection::read(connection)?;
+        let protection = recorded.unwrap_or_default();
 
         let mut watermark_store = None;
         if protection == Declaration::Independent {
@@ -135,7 +139,7 @@ impl StoreStatus {
         Ok(Self {
             sequences: Sequences::read(connection),
             location: store.location().to_owned(),
-            protection,
+            protection: recorded,
             watermark_store,
             crash,
             node_change: node_change(connection, protection),
@@ -144,13 +148,13 @@ impl StoreStatus {
 
     fn restore(&self) -> Effect {
         match self.protection {
-            Declaration::Independent => Effect::Repaired,
+            Some(Declaration::Independent) => Effect::Repaired,
             _ => Effect::NeedsRecovery,
         }
     }
 
     fn allows_unsafe_keys(&self) -> bool {
-        self.protection == Declaration::Skip { allows_keys: true }
+        self.protection == Some(Declaration::Skip { allows_keys: true })
     }
 
     fn text(&self) -> String {
@@ -159,7 +163,7 @@ impl StoreStatus {
 
         add("sequences", &self.sequences.text());
         add("store", &self.location);
-        add("protection", protection::name(self.protection));
+        add("protection", self.protection.map_or("none, so no ID is issued", protection::name));
         if let Some(location) = &self.watermark_store {
             add("watermark store", location);
         }
@@ -179,7 +183,7 @@ impl StoreStatus {
     fn object(&self) -> Value {
         let store = json!({
             "store": self.location,
-            "protection": protection::name(self.protection),
+            "protection": self.protection.map(protection::name),
             "allow_unsafe_keys": self.allows_unsafe_keys(),
             "watermark_store": self.watermark_store,
             "crash": self.crash.id(),

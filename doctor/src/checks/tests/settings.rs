@@ -40,25 +40,21 @@ fn periodic_commit_log() {
 }
 
 #[test]
-fn automatic_recovery_lowers_the_risk_of_a_periodic_commit_log() {
+fn skipping_lowers_the_risk_of_a_periodic_commit_log() {
     const ID: &str = "commitlog-periodic";
     let mut facts = healthy();
-    facts.auto_recover = true;
+    facts.declaration = Declaration::Skip { allows_keys: false };
     facts.sequence("orders", Definition::default(), 100);
     assert_eq!(facts.findings(), []);
     facts.set(1, "commitlog_sync", "periodic");
     facts.assert_finding(ID, Advice, "skip a million IDs", "so that a crash loses nothing");
     assert_eq!(facts.only_finding().mend, ["commitlog_sync: batch"]);
-    facts.has_independent_store = true;
-    facts.assert_finding(ID, Advice, "sequences and keys continue", "`commitlog_sync: batch`");
-    facts.auto_recover = false;
+    facts.declaration = Declaration::Off;
     facts.assert_finding(ID, Danger, "can cause duplicate IDs", "run `lseq init`");
-    facts.declaration = Declaration::Skip { allows_keys: false };
-    facts.assert_finding(ID, Advice, "every client skips", "so that a crash loses nothing");
 }
 
 #[tokio::test]
-async fn automatic_recovery_protects_keys_only_with_an_independent_store() {
+async fn skipping_does_not_protect_keys() {
     let store = StoreHandle::new(MemoryStore::new());
     let catalog = Catalog::new(&store);
     for name in ["tickets", "dropped"] {
@@ -66,25 +62,28 @@ async fn automatic_recovery_protects_keys_only_with_an_independent_store() {
     }
     catalog.drop("dropped").await.unwrap();
     let rows = store.store().list_sequences(None, 10, Instant::now() + Duration::from_secs(60));
-    let mut facts = Facts { auto_recover: true, rows: Ok(rows.await.unwrap()), ..healthy() };
+    let mut facts = Facts {
+        declaration: Declaration::Skip { allows_keys: true },
+        rows: Ok(rows.await.unwrap()),
+        ..healthy()
+    };
     facts.set(1, "commitlog_sync", "periodic");
     let found = |facts: &Facts| {
         facts.findings().into_iter().find(|found| found.id == "commitlog-periodic").unwrap()
     };
     let keys = found(&facts);
-    assert_eq!((keys.level, keys.sequences), (Danger, vec!["tickets".to_owned()]));
+    assert_eq!((keys.level, keys.sequences), (Advice, vec!["tickets".to_owned()]));
     assert!(keys.problem.ends_with("duplicate IDs in tickets"), "{}", keys.problem);
     assert!(keys.how.contains("LSEQ_WATERMARK_STORE"), "{}", keys.how);
     for allows_keys in [false, true] {
         let declaration = Declaration::Skip { allows_keys };
-        let facts = Facts { declaration, auto_recover: false, ..facts.clone() };
+        let facts = Facts { declaration, ..facts.clone() };
         assert_eq!(found(&facts).level, Advice);
         assert_eq!(found(&facts).problem.contains("duplicate"), allows_keys);
         assert_eq!(facts.findings().iter().any(|it| it.id == "keys-refused"), !allows_keys);
     }
     let unlisted = Facts { rows: Err(Unreadable::new("timed out")), ..facts.clone() };
-    assert_eq!(found(&unlisted).level, Danger);
-    assert_eq!(found(&Facts { has_independent_store: true, ..facts }).level, Advice);
+    assert!(found(&unlisted).problem.contains("duplicate IDs in any per-key sequence"));
 }
 
 #[test]

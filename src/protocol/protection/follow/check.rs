@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::error::{Error, StopCause};
 use crate::evidence::{Kind, Urgency, Verdict, WatermarkReport};
 use crate::handle::StoreHandle;
-use crate::protocol::{Protocol, Retry, Verify};
+use crate::protocol::{Protocol, Retry};
 use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::store::{DurableWatermark, Row};
 use crate::values::SequenceName;
@@ -74,7 +74,7 @@ pub(super) async fn check(
         return Outcome::Done;
     }
     let Ok(rng) = ClientRng::draw(entropy) else { return Outcome::Retry };
-    let mut protocol = Protocol::new(store, name, rng, Verify::Always);
+    let mut protocol = Protocol::new(store, name, rng);
     let deadline = Instant::now() + CHECK_TIMEOUT;
 
     let mut result = protocol.refresh(reason, deadline).await;
@@ -83,7 +83,7 @@ pub(super) async fn check(
         // The recovery may have missed keys that only this host has watermarks for, so check them
         // (S20). Resuming has replaced the sequence's state, which takes a new `Protocol`.
         if result.is_ok() && protocol.state.row().is_some_and(|row| row.is_per_key()) {
-            protocol = Protocol::new(store, name, protocol.rng.clone(), Verify::Always);
+            protocol = Protocol::new(store, name, protocol.rng.clone());
             result = protocol.check_recent_keys(deadline).await;
         }
     }

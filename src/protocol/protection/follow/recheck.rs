@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::check::CHECK_TIMEOUT;
 use crate::error::{Error, StopCause};
 use crate::handle::StoreHandle;
-use crate::protocol::{Followers, IfDown, Protocol, Retry, Verify, publish};
+use crate::protocol::{Followers, IfDown, Protocol, Retry, publish};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::values::SequenceName;
@@ -78,7 +78,7 @@ fn cause_to_recheck(store: &StoreHandle, name: &SequenceName) -> Option<StopCaus
 async fn recheck(store: &StoreHandle, name: SequenceName, entropy: Arc<dyn Entropy>) {
     let Some(cause) = cause_to_recheck(store, &name) else { return };
     let Ok(rng) = ClientRng::draw(entropy) else { return };
-    let protocol = Protocol::new(store, &name, rng, Verify::Always);
+    let protocol = Protocol::new(store, &name, rng);
     let deadline = Instant::now() + CHECK_TIMEOUT;
 
     drop(protocol.resume_if_usable(&cause, deadline).await);

@@ -58,7 +58,7 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
         require_paxos(executor, &server, deadline),
         committed_format(executor, deadline),
         prepare(executor, &SEQUENCE_STATEMENTS, deadline),
-        // The result is ignored, because the `watermarks` table is optional.
+        // The result is ignored, because a store without this table can still be read.
         prepare(executor, &[Action::ReadWatermark], deadline),
     )
     .await;
@@ -161,13 +161,13 @@ async fn committed_format(
     deadline: Instant,
 ) -> Result<Option<String>, StoreError> {
     for action in [Action::ReadFormatQuorum, Action::ReadFormat] {
-        if let Some(version) = read_format(executor, action, deadline).await? {
+        if let Some(version) = read_meta(executor, action, deadline).await? {
             return Ok(Some(version));
         }
     }
 
     // A client with a watermark store continues without the version, and so without a replica.
-    let from_all = read_format(executor, Action::ReadFormatAll, deadline).await;
+    let from_all = read_meta(executor, Action::ReadFormatAll, deadline).await;
     from_all.map_err(StoreError::after_data_loss)
 }
 
@@ -176,10 +176,11 @@ pub(super) async fn format(
     executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<Option<String>, StoreError> {
-    read_format(executor, Action::ReadFormat, deadline).await
+    read_meta(executor, Action::ReadFormat, deadline).await
 }
 
-pub(in crate::store::cql) async fn read_format(
+/// Reads one value of the table `lseq_meta`.
+pub(in crate::store::cql) async fn read_meta(
     executor: &Arc<Executor>,
     action: Action,
     deadline: Instant,

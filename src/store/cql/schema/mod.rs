@@ -42,25 +42,10 @@ use crate::store::{Replicas as _, StoreError, StoreErrorKind, Swapped};
 /// How many rows are listed at a time while creation records are written.
 const PAGE_SIZE: u32 = 1000;
 
-/// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.
-///
-/// # Example: what `lseq init --rf 3` does
-///
-/// ```no_run
-/// use std::time::Duration;
-/// use lamport_seq::store::cql::{CqlOptions, CqlStore, Schema};
-///
-/// # async fn example() -> Result<(), lamport_seq::Error> {
-/// let timeout = Duration::from_secs(60);
-/// let store = CqlStore::connect(CqlOptions::new("127.0.0.1", "shop")?).await?;
-/// let schema = Schema::inspect(&store, timeout).await?;
-/// let plan = schema.plan(Some(&"3".parse()?), false)?;
-/// schema.apply(&plan, timeout, |statement| println!("{statement};")).await?;
-/// # Ok(())
-/// # }
-/// ```
+/// A snapshot of a [`CqlStore`]'s tables, used to plan and create the missing parts. The public
+/// `Schema` adds the store's protection, and documents the errors.
 #[derive(Clone, Debug)]
-pub struct Schema {
+pub struct TableSchema {
     store: CqlStore,
     server: Server,
     datacenters: BTreeMap<String, u32>,
@@ -79,6 +64,7 @@ pub struct SchemaPlan {
     operations: Vec<Operation>,
     warnings: Vec<String>,
     notes: Vec<String>,
+    creates_journal: bool,
 }
 
 /// A part of a plan, with the text of its statement.
@@ -122,16 +108,16 @@ impl SchemaPlan {
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
+
+    /// Returns whether the plan creates the table that records the store's protection, so that the
+    /// store has none yet.
+    pub fn creates_journal(&self) -> bool {
+        self.creates_journal
+    }
 }
 
-impl Schema {
+impl TableSchema {
     /// Reads the cluster's topology, settings and schema. Writes nothing.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Unavailable`] if the nodes do not respond or agree within `timeout`, and
-    /// [`Error::Refused`] if the system tables cannot be read, the server is unsupported or a
-    /// table runs on Accord.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
         let started = Instant::now();
         let deadline = end_of(timeout)?;
@@ -181,17 +167,6 @@ impl Schema {
     }
 
     /// Plans the statements that complete the schema. Sends no request.
-    ///
-    /// `replication` applies only to a new keyspace, and is optional for a single-node cluster.
-    /// With `adopt`, an existing `counters` table of the form
-    /// `(name text primary key, node uuid, value bigint)` gets the missing columns, and its rows
-    /// get creation records. So does any sequence that has lost its creation record.
-    ///
-    /// # Errors
-    ///
-    /// - [`Error::InvalidOption`]: `replication` is missing or does not fit the cluster.
-    /// - [`Error::Refused`]: an existing table is invalid, or needs adoption and `adopt` is false,
-    ///   or a new keyspace would have replicas in a datacenter that cannot be reached.
     pub fn plan(
         &self,
         replication: Option<&Replication>,
@@ -204,6 +179,8 @@ impl Schema {
 
         for expected in all() {
             let status = expected.validate(&self.layout, self.tables());
+            plan.creates_journal |=
+                expected.table == Tables::WATERMARKS && status == TableStatus::Missing;
             plan.operations.extend(self.plan_table(expected.table, status, adopt)?);
         }
 
@@ -369,21 +346,9 @@ impl Schema {
     /// Executes a plan, calling `before` once with each statement before it is sent. Returns the
     /// number of creation records whose write was confirmed.
     ///
-    /// A plan can safely be applied repeatedly or concurrently, and each step is retried until
-    /// `timeout`. The schema is changed only while all responding nodes agree on it, so this fails
-    /// during a rolling upgrade.
-    ///
     /// On ScyllaDB, this also makes the first transaction on each table, which can take seconds,
     /// even if the plan is empty.
-    ///
-    /// # Errors
-    ///
-    /// - [`Error::Refused`]: a privilege is missing, or the server rejected a statement.
-    /// - [`Error::Unavailable`], [`Error::Unknown`]: a statement may have been executed; apply the
-    ///   plan again.
-    ///
-    /// Earlier statements are not rolled back.
-    pub async fn apply(
+    pub async fn create(
         &self,
         plan: &SchemaPlan,
         timeout: Duration,

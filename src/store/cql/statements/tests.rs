@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 59] = [
+const ALL: [Action; 61] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -56,6 +56,8 @@ const ALL: [Action; 59] = [
     Action::ListFirstCreationsAll,
     Action::ListCreationsAfterAll,
     Action::ReadFormatAll,
+    Action::ReadProtection,
+    Action::WriteProtection,
     Action::ReadLeaseAll,
     Action::ReadWatermarkAll,
     Action::ReadCreationQuorum,

@@ -1,0 +1,48 @@
+//! Gives the layers above the store access to the cluster's nodes and replicas.
+
+use std::collections::BTreeSet;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::CqlStore;
+use super::schema::check::read_meta;
+use super::statements::Action;
+use crate::runtime::BoxFuture;
+use crate::store::{ClusterBackend, Nodes, ProtectionNote, Replicas, StoreFuture, WaitingList};
+
+impl ClusterBackend for CqlStore {
+    fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        Some(Box::pin(self.poll_nodes(previous, deadline)))
+    }
+
+    fn host_ids(&self, deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
+        Some(Box::pin(self.discovery.host_ids(deadline)))
+    }
+
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        Some(self)
+    }
+
+    fn waiting_list(&self) -> Option<&dyn WaitingList> {
+        Some(self)
+    }
+
+    fn protection_note(&self) -> Option<&dyn ProtectionNote> {
+        Some(self)
+    }
+}
+
+impl ProtectionNote for CqlStore {
+    fn read_note(&self, deadline: Instant) -> StoreFuture<'_, Option<String>> {
+        Box::pin(read_meta(&self.executor, Action::ReadProtection, deadline))
+    }
+
+    fn write_note<'a>(&'a self, protection: &'a str, deadline: Instant) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            // The write is not applied only if the note is already right.
+            let values = (protection, protection);
+            self.executor.write(Action::WriteProtection, None, values, deadline).await.map(drop)
+        })
+    }
+}
