@@ -155,7 +155,8 @@ impl Lseq {
     }
 
     pub(super) fn expect_protection(&self, expected: &str) -> anyhow::Result<()> {
-        let status: Value = serde_json::from_str(&self.run("--json status")?)?;
+        // The command also fails for the protection `off`, after it has printed the status.
+        let status: Value = serde_json::from_str(&self.output("--json status")?.stdout)?;
         ensure!(status["protection"] == expected, "the protection is not `{expected}`: {status}");
         Ok(())
     }

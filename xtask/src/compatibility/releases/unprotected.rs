@@ -22,8 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What the refusal of a store with keys must offer. The test of each release on a durable node
 /// covers the commit log.
-const WAYS_OUT: [&str; 4] =
-    ["--watermark-store", "commitlog_sync: batch", "--allow-unsafe-keys", "--protection off"];
+const WAYS_OUT: [&str; 3] = ["--watermark-store", "commitlog_sync: batch", "--allow-unsafe-keys"];
 
 /// Continues with a store on which 0.1.9 has run a plain `lseq init`.
 type Case = fn(&mut Host) -> anyhow::Result<()>;
