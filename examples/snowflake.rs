@@ -8,7 +8,7 @@
 use std::error::Error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use lamport_seq::{StoreHandle, WorkerId};
+use lamport_seq::{Client, WorkerId};
 
 /// The maximum number of concurrent workers.
 const WORKERS: u32 = 16;
@@ -42,11 +42,11 @@ impl Snowflake {
 async fn main() -> Result<(), Box<dyn Error>> {
     let count: u32 = std::env::args().nth(1).map_or(Ok(3), |count| count.parse())?;
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:orders.db".to_owned());
-    let store = StoreHandle::connect(&url).await?;
+    let client = Client::connect(url).create(true).await?;
 
     // A crashed process's number becomes available again after the TTL.
     let worker =
-        WorkerId::acquire(&store, "snowflake", WORKERS).ttl(Duration::from_secs(5)).await?;
+        WorkerId::acquire(client.store(), "snowflake", WORKERS).ttl(Duration::from_secs(5)).await?;
     let mut ids = Snowflake { worker: worker.number().into(), last: 0 };
 
     for _ in 0..count {

@@ -25,19 +25,14 @@ const LAYERS: [&str; 17] = [
 ];
 
 /// The items that `store` re-exports from higher layers.
-const REEXPORTED: [(&str, &str); 7] = [
-    ("StoreHandle", "handle"),
-    ("FoundWatermark", "evidence"),
-    ("WatermarkFailure", "evidence"),
+const REEXPORTED: [(&str, &str); 3] = [
     ("WatermarkKind", "evidence"),
     ("WatermarkOptions", "evidence"),
     ("WatermarkOrigin", "evidence"),
-    ("WatermarkReport", "evidence"),
 ];
 
 /// The only files that may add methods to a type of a lower layer, because those were released.
-const RELEASED_METHODS: [&str; 3] =
-    ["connect/mod.rs", "protocol/protection/flush.rs", "recovery/methods.rs"];
+const RELEASED_METHODS: [&str; 2] = ["connect/mod.rs", "protocol/protection/flush.rs"];
 
 fn layer(module: &str) -> usize {
     let found = LAYERS.iter().position(|names| names.split(' ').any(|name| name == module));
@@ -182,7 +177,7 @@ fn upward_dependencies_are_reported() {
         ("handle/task.rs", "use crate::catalog::Catalog; fn run() { store.start(1) }"),
         ("client/mod.rs", "fn run() { Handle::new().start(1) }"),
         ("recovery/task.rs", "\nimpl<T: Send> super::Handle<T> { pub fn stop(&self) {} }"),
-        ("recovery/methods.rs", "\nimpl Handle { pub async fn start(&self, n: u8) {} }"),
+        ("protocol/protection/flush.rs", "\nimpl Handle { pub async fn start(&self, n: u8) {} }"),
         ("connect/mod.rs", "\nimpl Handle { pub fn new() {} pub(crate) fn build() {} }"),
     ];
     assert_eq!(
@@ -190,7 +185,7 @@ fn upward_dependencies_are_reported() {
         [
             "handle/task.rs imports from `catalog`",
             "recovery/task.rs defines `Handle::stop` outside the type's module",
-            "handle/task.rs calls `Handle::start` from `recovery`",
+            "handle/task.rs calls `Handle::start` from `protocol`",
             "handle/mod.rs calls `Handle::new` from `connect`",
             "connect/mod.rs defines `Handle::build` outside the type's module",
         ]

@@ -4,9 +4,11 @@
 
 use std::sync::Arc;
 
+use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::simulation::Entropy;
 use lamport_seq::store::{Row, Store};
-use lamport_seq::testing::{Entropy, MemoryStore};
-use lamport_seq::{Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Definition, LamportTimestamp, SequenceName, StoreHandle};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -39,7 +41,7 @@ async fn the_published_vectors_hold() {
         let stored = Row { timestamp, created, definition, retired: false, written: None };
         memory.tamper(&name, Some(stored));
         let store = StoreHandle::new(memory.clone());
-        let sequence = Sequence::open(&store, "s").block_size(n.parse().unwrap()).await.unwrap();
+        let sequence = open_sequence(&store, "s").block_size(n.parse().unwrap()).await.unwrap();
         if let Ok(floor) = floor.parse::<i64>() {
             sequence.observe(floor).unwrap();
         }
@@ -68,7 +70,7 @@ async fn the_attempt_uuid_matches_the_published_layout() {
         }
     }
     let store = StoreHandle::new(MemoryStore::new());
-    let sequence = Sequence::open(&store, "s")
+    let sequence = open_sequence(&store, "s")
         .create_if_missing(Definition::default())
         .entropy(Arc::new(Ones))
         .tag([1, 2, 3, 4, 5, 6])

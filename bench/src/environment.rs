@@ -3,6 +3,7 @@
 use std::fs;
 use std::thread::available_parallelism;
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster::metadata::Strategy;
 use lamport_seq::store::cql::scylla::statement::Consistency;

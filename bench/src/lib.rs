@@ -1,5 +1,7 @@
 //! Measures the throughput, latency and store load of [`lamport_seq`].
 //!
+//! **This crate is internal to `lseq`.** Its API can change in any release.
+//!
 //! This crate implements `lseq bench`. `docs/guides/benchmarking.md` explains the results.
 //!
 //! A [`Plan`] runs one trial per round for each [`Mode`] and client count. Trials run in child
@@ -9,11 +11,12 @@
 //! ```no_run
 //! use std::process::Command;
 //!
-//! use lamport_seq::{Catalog, StoreHandle};
+//! use lamport_seq::__private::connect_store;
+//! use lamport_seq::Catalog;
 //! use lamport_seq_bench::{Mode, Plan, Subjects, Target, Worker, table};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let store = StoreHandle::connect("sqlite:ids.db").await?;
+//! let store = connect_store("sqlite:ids.db").await?;
 //! if std::env::args_os().any(|argument| argument == "--measure") {
 //!     let worker = Worker::new()?;
 //!     if let Err(error) = worker.measure(Target::Store(store)).await {

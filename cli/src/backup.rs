@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
+use lamport_seq::__private::recovery::KeyValues;
 use lamport_seq::__private::text;
-use lamport_seq::recovery::KeyValues;
 use lamport_seq::{Key, SequenceName};
 use serde_json::{Value, json};
 

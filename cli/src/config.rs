@@ -1,9 +1,9 @@
 //! The tables of the configuration file. The library reads its other keys.
 
+use lamport_seq::__private::cql::scan::Column;
 use lamport_seq::__private::settings::parse_columns;
 use lamport_seq::__private::text::line_at;
 use lamport_seq::SequenceName;
-use lamport_seq::store::cql::scan::Column;
 use toml::de::{DeTable, DeValue};
 
 /// One entry of a table such as `[serve]`. The subcommand validates it.

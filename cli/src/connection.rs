@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::settings::{self, Settings};
-use lamport_seq::__private::{Declaration, admin, without_background_work};
+use lamport_seq::__private::{StoreHandleExt as _, admin, without_background_work};
+use lamport_seq::recovery::Declaration;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Client, Error, StoreHandle};
 

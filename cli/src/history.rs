@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 
 use crate::exit::Exit;
 use crate::failure::Failure;

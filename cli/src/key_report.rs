@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 
-use lamport_seq::recovery::{Input, KeyChange, KeyReport};
+use lamport_seq::__private::recovery::{Input, KeyChange, KeyReport};
 use serde_json::{Value, json};
 
 use crate::printer::Printer;

@@ -1,7 +1,8 @@
 //! Reports the lost writes that a command has found in the state of a sequence or key.
 
-use lamport_seq::__private::{Declaration, Suggestion, admin};
-use lamport_seq::recovery::Evidence;
+use lamport_seq::__private::recovery::Evidence;
+use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _, Suggestion, admin};
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Error, SequenceInfo, SequenceName, StopCause};
 use serde_json::{Value, json};
 

@@ -1,7 +1,8 @@
 //! Reads and names a store's protection.
 
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::__private::admin;
 use lamport_seq::Error;
+use lamport_seq::recovery::Declaration;
 
 use crate::connection::Connection;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, ValueEnum, value_parser};
+use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::SequenceName;
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::statement::Consistency;
 
 use crate::connection::Connection;

@@ -1,7 +1,8 @@
 //! Warns of the sequences that the protection `skip-ahead` will stop or refuse.
 
-use lamport_seq::__private::{Declaration, SkipObstacle, Suggestion, admin};
+use lamport_seq::__private::{SkipObstacle, Suggestion, admin};
 use lamport_seq::SequenceName;
+use lamport_seq::recovery::Declaration;
 
 use crate::connection::Connection;
 use crate::context::Context;

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::Duration;
 
+use lamport_seq::__private::Space;
+use lamport_seq::__private::cql::scan::{Column, ScanSummary};
+use lamport_seq::__private::recovery::KeyReport;
 use lamport_seq::__private::server::{Distribution, Product, Server, Version};
-use lamport_seq::__private::{Declaration, Space};
-use lamport_seq::recovery::{KeyReport, Source};
-use lamport_seq::store::cql::scan::{Column, ScanSummary};
+use lamport_seq::recovery::{Declaration, Source};
 use lamport_seq::store::{Listed, Row, WatermarkOrigin};
 use lamport_seq::{Definition, SequenceName, StopCause};
 use uuid::Uuid;

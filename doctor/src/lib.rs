@@ -1,5 +1,7 @@
 //! Checks a [`lamport_seq`] store for risks of duplicate IDs and outages, and suggests fixes.
 //!
+//! **This crate is internal to `lseq`.** Its API can change in any release.
+//!
 //! IDs are unique only as long as no replica loses an acknowledged write. [`examine()`] looks for
 //! that risk in the node settings, the keyspace and the data on each replica. `lseq doctor` prints
 //! the findings, and `docs/reference/doctor.md` explains them.
@@ -9,11 +11,11 @@
 //! the server's default.
 //!
 //! ```no_run
-//! use lamport_seq::StoreHandle;
+//! use lamport_seq::__private::connect_store;
 //! use lamport_seq_doctor::{Level, Options, examine};
 //!
 //! # async fn example() -> Result<(), lamport_seq::Error> {
-//! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
+//! let store = connect_store("cassandra://127.0.0.1/shop").await?;
 //! let report = examine(&store, Options::default()).await?;
 //! for finding in report.findings.iter().filter(|finding| finding.level == Level::Danger) {
 //!     eprintln!("{}: {}\n{}", finding.id, finding.problem, finding.how);
@@ -27,18 +29,15 @@ mod facts;
 mod finding;
 mod format;
 mod metrics;
-#[doc(hidden)]
 pub mod prometheus;
 mod read;
 mod report;
 
-#[doc(hidden)]
 pub use lamport_seq::__private::spelling;
 
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};
 pub use self::metrics::NO_ANSWER;
-#[doc(hidden)]
 pub use self::read::examine_configured;
 pub use self::read::{Options, before_use, examine, examine_with_data};
 pub use self::report::{Report, Usage, Verdict};

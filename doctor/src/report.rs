@@ -26,7 +26,6 @@ pub struct Report {
     /// One line per completed scan, such as `shop.orders.id for orders: 9 rows, IDs from 1 to 9`.
     pub scans: Vec<String>,
     /// The configured columns whose rows were not read.
-    #[doc(hidden)]
     pub unscanned: Vec<String>,
     /// The findings, most severe first, excluding [accepted](Self::accept) ones.
     pub findings: Vec<Finding>,

@@ -127,14 +127,12 @@ impl Config {
     }
 
     /// Leaves the `lseq doctor` findings with these IDs off the status page.
-    #[doc(hidden)]
     pub fn accept_findings(mut self, ids: Vec<String>) -> Self {
         self.accepted_findings = ids;
         self
     }
 
     /// Says that the operator has named no store, which errors for missing sequences then mention.
-    #[doc(hidden)]
     pub fn default_store(mut self, is_default: bool) -> Self {
         self.is_default_store = is_default;
         self

@@ -1,13 +1,15 @@
 //! Serves [`lamport_seq`] IDs over the Redis, PostgreSQL and HTTP protocols.
 //!
+//! **This crate is internal to `lseq`.** Its API can change in any release.
+//!
 //! This crate implements `lseq serve`. See `docs/guides/recipes.md` for client examples.
 //!
 //! ```no_run
-//! use lamport_seq::StoreHandle;
+//! use lamport_seq::__private::connect_store;
 //! use lamport_seq_serve::{Config, Options, Server};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
+//! let store = connect_store("cassandra://127.0.0.1/shop").await?;
 //! let options = Options { redis: Some("127.0.0.1:7379".parse()?), ..Options::default() };
 //! let config = Config::new(options).password_file("/run/secrets/serve");
 //! let server = Server::bind_with(store, config).await?;
@@ -38,7 +40,7 @@ mod shared;
 pub use self::config::Config;
 pub use self::credentials::ReloadHandle;
 pub use self::error::Error;
-pub use self::options::{Answers, BlockAnchor, Options, TlsFiles, View};
+pub use self::options::{Answers, Options, TlsFiles, View};
 pub use self::server::Server;
 
 /// Parser entry points for the fuzz targets.

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use lamport_seq::__private::history::Recorder;
 use lamport_seq::SequenceName;
-use lamport_seq::history::Recorder;
 
 use crate::error::Error;
 
@@ -80,9 +80,6 @@ pub struct View {
     /// Which ID of the block `nextval` returns.
     pub answers: Answers,
 }
-
-/// A more descriptive name for [`Answers`].
-pub type BlockAnchor = Answers;
 
 /// Which ID of a block a [`View`] returns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

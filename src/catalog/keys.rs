@@ -115,7 +115,7 @@ impl KeyCatalog {
         self.read(&Key::new(key)?, access).await?.advance(advance).await
     }
 
-    /// Asks [followers](crate::Follower) to check the sequence again. A failure is reported by
+    /// Asks running [clients](crate::Client) to check the sequence again. A failure is reported by
     /// [`Catalog::notice_error`].
     pub async fn notify(&self) {
         if let Ok(deadline) = deadline(self.catalog.timeout) {
@@ -126,8 +126,7 @@ impl KeyCatalog {
     /// Completes a recovery by giving the sequence a new identity, recreating it if it was dropped
     /// or lost. **Keys that have neither a row nor a watermark then start again.**
     ///
-    /// Clients with a [`Follower`](crate::Follower) resume. All others stop, and must reopen the
-    /// sequence on a [fresh](crate::StoreHandle::fresh) handle.
+    /// Running [clients](crate::Client) resume by themselves.
     ///
     /// # Errors
     ///

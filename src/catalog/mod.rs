@@ -111,9 +111,9 @@ impl Catalog {
         self
     }
 
-    /// Records advances and bound changes for [`history::check`](crate::history::check()). Off by
+    /// Records advances and bound changes for `lseq check`. Off by
     /// default.
-    #[cfg(feature = "history")]
+    #[cfg(feature = "__history")]
     #[must_use]
     pub fn record(mut self, recorder: &crate::history::Recorder) -> Self {
         self.recorder = recorder.into();
@@ -121,7 +121,7 @@ impl Catalog {
     }
 
     /// Sets the source of UUIDs. Defaults to the operating system.
-    #[cfg(feature = "testing")]
+    #[cfg(feature = "__simulation")]
     #[must_use]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
         self.entropy = entropy;
@@ -209,9 +209,9 @@ impl Catalog {
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
     ///
-    /// Generators on the same store handle discard buffered IDs up to that ID. Those with a
-    /// [`Follower`](crate::Follower) are [notified](Self::notice_error), even if the row does not
-    /// move. All others still issue the IDs they have buffered.
+    /// Generators on the same store handle discard buffered IDs up to that ID. Other clients are
+    /// [notified](Self::notice_error), even if the row does not move. Until they see the notice, they
+    /// still issue the IDs they have buffered.
     ///
     /// # Errors
     ///
@@ -251,9 +251,9 @@ impl Catalog {
     /// being reissued. The drop is also kept in every watermark location, where it survives a crash
     /// or a restore of the store.
     ///
-    /// Generators with a [`Follower`](crate::Follower) are [notified](Self::notice_error) and stop.
-    /// All others still issue the IDs they have buffered. A sequence with lost writes is dropped
-    /// too, so check [`SequenceInfo::rollback`] before relying on the returned value.
+    /// Running clients are [notified](Self::notice_error) and stop. Until they see the notice, they
+    /// still issue the IDs they have buffered. A sequence with lost writes is dropped too, so
+    /// check [`SequenceInfo::rollback`] before relying on the returned value.
     ///
     /// # Errors
     ///
@@ -267,7 +267,7 @@ impl Catalog {
     }
 
     /// Returns the first failure of this catalog or its clones to notify
-    /// [followers](crate::Follower) of an advance, a drop or a recovery.
+    /// running clients of an advance, a drop or a recovery.
     ///
     /// Those calls succeed regardless, because the row has changed. Repeat them to notify again.
     pub fn notice_error(&self) -> Option<&Error> {

@@ -5,6 +5,7 @@ use super::operation::{Operation, Outcome};
 use super::{Catalog, inventory, protection};
 use crate::error::{Error, invalid};
 use crate::evidence::{refused, ways_to_allow_keys};
+use crate::handle::StoreHandleExt as _;
 use crate::protocol::Retry;
 use crate::runtime::boxed;
 use crate::store::Row;

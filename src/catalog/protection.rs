@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::evidence::{
     Declaration, Durability, Journal, POLL_TIMEOUT, SkipObstacle, WatermarkKind,
 };
-use crate::handle::StoreHandle;
+use crate::handle::{StoreHandle, StoreHandleExt as _};
 use crate::runtime::{ClientRng, OsEntropy, boxed, deadline};
 use crate::store::{Listed, Nodes, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;

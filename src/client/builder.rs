@@ -65,7 +65,20 @@ impl Client {
     }
 
     /// Like [`from_env`](Self::from_env), but connects to `url`, such as
-    /// `cassandra://USER@HOST/KEYSPACE`. [`StoreHandle::connect`] lists the forms.
+    /// `cassandra://USER@HOST/KEYSPACE`.
+    ///
+    /// | URL | store | feature |
+    /// |---|---|---|
+    /// | `cassandra://[user@]host[:port][,host...]/keyspace[?...]` | Apache Cassandra | `cassandra` |
+    /// | `scylla://...` (same syntax) | ScyllaDB | `cassandra` |
+    /// | `sqlite:FILE` | an embedded file | `sqlite` |
+    ///
+    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not
+    /// allowed in URLs, which end up in logs, process lists and shell history; use
+    /// [`password`](ClientBuilder::password).
+    ///
+    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The
+    /// name of a new SQLite file must not contain invisible characters.
     pub fn connect(url: impl Into<String>) -> ClientBuilder {
         Self::from_env().set("store", url.into())
     }

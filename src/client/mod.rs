@@ -14,12 +14,12 @@ pub use self::builder::ClientBuilder;
 use crate::catalog::Catalog;
 use crate::error::{Error, StoreError};
 use crate::evidence::Declaration;
-use crate::handle::StoreHandle;
+use crate::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::Follower;
 use crate::recovery::automatic::recover_if_declared;
 use crate::runtime::{self, ClientRng, Entropy};
 use crate::sequence::{
-    MIN_LOOKAHEAD, PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor,
+    MIN_LOOKAHEAD, PerKeySequenceBuilder, SequenceBuilder, Supervisor, open_sequence,
 };
 use crate::values::{InvalidName, SequenceName};
 
@@ -100,7 +100,7 @@ impl Client {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        Sequence::open(&self.store, name)
+        open_sequence(&self.store, name)
             .timeout(self.timeout)
             .ahead(self.ahead)
             .supervised(self.supervisor.clone(), self.creates)

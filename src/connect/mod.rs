@@ -16,8 +16,7 @@ use crate::recovery::automatic;
 use crate::runtime::{self, OsClock, TIMEOUT, deadline};
 use crate::store::Store;
 
-/// A connection builder, returned by [`StoreHandle::connect`]. Await it or call
-/// [`connect_blocking`](Self::connect_blocking).
+/// A connection builder, returned by [`connect_store`].
 #[derive(Clone)]
 #[must_use = "nothing is connected until it is awaited"]
 pub struct Connect {
@@ -50,7 +49,7 @@ impl StoreHandle {
     }
 
     /// Wraps a store and times its leases with `clock` instead of the system clock.
-    #[cfg(feature = "testing")]
+    #[cfg(feature = "__simulation")]
     pub fn with_clock(store: impl Store, clock: Arc<dyn runtime::Clock>) -> Self {
         Self::build(
             Arc::new(store),
@@ -60,46 +59,12 @@ impl StoreHandle {
             RECOVER,
         )
     }
+}
 
-    /// Returns a builder that connects to the store at `url` when awaited.
-    ///
-    /// To take IDs, use [`Client::connect`](crate::Client::connect). This function reads no
-    /// settings, so the handle has no watermark store and no watermark directory.
-    ///
-    /// | URL | store | feature |
-    /// |---|---|---|
-    /// | `cassandra://[user@]host[:port][,host...]/keyspace[?...]` | Apache Cassandra | `cassandra` |
-    /// | `scylla://...` (same syntax) | ScyllaDB | `cassandra` |
-    /// | `sqlite:FILE` | an embedded file | `sqlite` |
-    ///
-    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not
-    /// allowed in URLs, which end up in logs, process lists and shell history; use
-    /// [`password`](Connect::password).
-    ///
-    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The
-    /// name of a new SQLite file must not contain invisible characters.
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-    /// use lamport_seq::StoreHandle;
-    ///
-    /// let store = StoreHandle::connect("cassandra://shop@db1,db2/ids?dc=dc1")
-    ///     .password(std::env::var("SHOP_PASSWORD")?)
-    ///     .await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn connect(url: impl Into<String>) -> Connect {
-        Connect {
-            url: url.into(),
-            password: None,
-            password_file: None,
-            timeout: TIMEOUT,
-            create: true,
-        }
-    }
+/// Returns a builder that connects to the store at `url` when awaited. It reads no settings, so the
+/// handle has no watermark store and no watermark directory.
+pub fn connect_store(url: impl Into<String>) -> Connect {
+    Connect { url: url.into(), password: None, password_file: None, timeout: TIMEOUT, create: true }
 }
 
 impl<S: Store> From<S> for StoreHandle {
@@ -115,13 +80,6 @@ impl Connect {
         self
     }
 
-    /// Reads the password from `file` for every new connection, so it can be rotated without a
-    /// restart. See `CqlOptions::password_file` for details. SQLite ignores it.
-    pub fn password_file(mut self, file: impl Into<PathBuf>) -> Self {
-        self.password_file = Some(file.into());
-        self
-    }
-
     /// Sets the connection timeout, from 1 ms to 1 h. The default is 10 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -133,20 +91,6 @@ impl Connect {
     pub fn create(mut self, create: bool) -> Self {
         self.create = create;
         self
-    }
-
-    /// Connects and blocks the current thread, for code without an async runtime. The
-    /// library maintains the connection on a background thread.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as awaiting the builder.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the background thread cannot be spawned.
-    pub fn connect_blocking(self) -> Result<StoreHandle, Error> {
-        runtime::block_on(self.into_future())
     }
 
     async fn connect(mut self) -> Result<StoreHandle, Error> {

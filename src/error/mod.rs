@@ -309,7 +309,6 @@ pub enum Error {
         /// Whether a per-key sequence was requested.
         is_per_key: bool,
         /// All the columns that the configuration lists for the sequence.
-        #[doc(hidden)]
         columns: Box<[String]>,
     },
 }

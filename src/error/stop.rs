@@ -16,8 +16,8 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 /// A safety stop: the store contradicts what this client has seen, so it issues no more IDs.
 ///
 /// A stop is permanent for this sequence on this store handle. Every generator opened through the
-/// handle burns its buffered IDs and returns the same error from every call. Only a
-/// [`Follower`](crate::Follower) lets the handle open the sequence again, once it is recovered.
+/// handle burns its buffered IDs and returns the same error from every call. A
+/// [`Client`](crate::Client) continues by itself once the sequence is recovered.
 ///
 /// Fix the cause *before* restarting the process or reconnecting: a new handle knows only what the
 /// durable watermarks record, and may issue duplicates. See `docs/guides/recovery.md` for the

@@ -153,7 +153,6 @@ impl StoreError {
     }
 
     /// Returns whether a watermark directory failed, so that other hosts may be unaffected.
-    #[doc(hidden)]
     pub fn is_in_directory(&self) -> bool {
         self.0.place == Some(Place::Directory)
     }

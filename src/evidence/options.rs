@@ -20,14 +20,13 @@ use crate::store::{Store, WatermarkStore};
 ///
 /// ```no_run
 /// use std::sync::Arc;
-/// use lamport_seq::StoreHandle;
-/// use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
+/// use lamport_seq::store::{Store, WatermarkDirectory, WatermarkOptions};
+/// use lamport_seq::{Client, StoreHandle};
 ///
-/// # async fn example() -> Result<(), lamport_seq::Error> {
+/// # async fn example(store: impl Store) -> Result<(), lamport_seq::Error> {
 /// let directory = Arc::new(WatermarkDirectory::new("/var/lib/shop/watermarks"));
-/// let store = StoreHandle::connect("cassandra://127.0.0.1/shop")
-///     .await?
-///     .with_watermarks(WatermarkOptions::default().host(directory));
+/// let options = WatermarkOptions::default().host(directory);
+/// let client = Client::from_handle(StoreHandle::new(store).with_watermarks(options)).await?;
 /// # Ok(())
 /// # }
 /// ```

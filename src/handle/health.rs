@@ -1,9 +1,8 @@
 //! Whether a handle's heartbeats succeed, so that calls need not wait for a database that is down.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::StoreHandle;
 use crate::error::Error;
@@ -76,12 +75,6 @@ impl StoreHandle {
         lock(&self.0.health).outage.clone().filter(|outage| outage.last.elapsed() < 2 * TIMEOUT)
     }
 
-    /// Returns why the latest heartbeat has failed, if it has.
-    #[doc(hidden)]
-    pub fn heartbeat_error(&self) -> Option<StoreError> {
-        self.outage().map(|outage| outage.cause)
-    }
-
     /// Returns whether the heartbeats show the end of an outage that a request has met. They cannot
     /// show that for a refusal which did not affect them.
     pub(crate) fn has_outlasted(&self, Outage { last, cause, .. }: &Outage) -> bool {
@@ -92,33 +85,13 @@ impl StoreHandle {
     }
 
     /// Ignores a refusal, which calls report themselves without waiting.
-    fn outage_longer_than(&self, time: Duration) -> Option<Outage> {
+    pub(super) fn outage_longer_than(&self, time: Duration) -> Option<Outage> {
         self.outage().filter(|outage| outage.cause.is_transient() && outage.since.elapsed() >= time)
     }
 
     /// Shortens `timeout` if an outage has already lasted that long.
     pub(crate) fn limit_timeout(&self, timeout: Duration) -> Duration {
         self.outage_longer_than(timeout).map_or(timeout, |_| timeout.min(OUTAGE_TIMEOUT))
-    }
-
-    /// Awaits `call`, but gives up once a database has been down for `time`.
-    #[doc(hidden)]
-    pub async fn unless_down<T, E: From<Error>>(
-        &self,
-        time: Duration,
-        call: impl Future<Output = Result<T, E>>,
-    ) -> Result<T, E> {
-        let mut call = pin!(call);
-        let mut pause = time.min(OUTAGE_TIMEOUT);
-        loop {
-            if let Ok(result) = timeout(pause, &mut call).await {
-                return result;
-            }
-            if let Some(outage) = self.outage_longer_than(time) {
-                return Err(self.unavailable(outage).into());
-            }
-            pause = OUTAGE_TIMEOUT / 5;
-        }
     }
 
     pub(crate) fn unavailable(&self, Outage { since, cause, .. }: Outage) -> Error {

@@ -1,5 +1,6 @@
 //! The application's handle to a store, with the state of each sequence.
 
+mod ext;
 mod health;
 mod lease_watch;
 mod name_map;
@@ -12,7 +13,6 @@ mod task;
 mod volume;
 
 use std::any::Any;
-use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc};
@@ -21,6 +21,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
+pub use self::ext::StoreHandleExt;
 use self::health::Health;
 pub(crate) use self::health::{OUTAGE_TIMEOUT, Outage};
 pub(crate) use self::lease_watch::LeaseObservation;
@@ -38,8 +39,8 @@ pub use self::task::tasks_of;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
-    Access, Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind,
-    WatermarkOptions, WatermarkOrigin, WatermarkReport, hidden_cluster,
+    Access, Guard, Locations, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
+    hidden_cluster,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed, deadline, lock};
 use crate::store::{Checked, Nodes, Row, Store, StoreError, StoreFuture, check_wrapped};
@@ -203,19 +204,6 @@ impl StoreHandle {
         self.0.locations.origins()
     }
 
-    /// Fails if a configured watermark location does not exist. Reservations create it instead.
-    #[doc(hidden)]
-    pub async fn check_watermark_locations(&self, timeout: Duration) -> Result<(), Error> {
-        let checked = self.0.locations.check_exist(deadline(timeout)?).await;
-        checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
-    }
-
-    /// Fails if the store requires a watermark store or a scope that this handle does not use.
-    #[doc(hidden)]
-    pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
-        self.0.locations.journal(deadline).check_settings(Access::Read).await
-    }
-
     /// Asks the store's nodes for their status, if it has any. Fails if their restarts cannot be
     /// seen.
     pub(crate) async fn poll_nodes(&self, deadline: Instant) -> Result<Nodes, StoreError> {
@@ -230,18 +218,6 @@ impl StoreHandle {
         nodes.refusal.take().map_or(Ok(nodes), Err)
     }
 
-    /// Returns the store's protection, as of this handle's last check or use of a sequence.
-    #[doc(hidden)]
-    pub fn declaration(&self) -> Declaration {
-        self.0.locations.declaration()
-    }
-
-    /// Returns whether the [declaration](Self::declaration) names a watermark store at `url`.
-    #[doc(hidden)]
-    pub fn is_declared_at(&self, url: &str) -> bool {
-        self.0.locations.is_declared_at(url)
-    }
-
     pub(crate) fn has_independent_store(&self) -> bool {
         self.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent)
     }
@@ -254,47 +230,6 @@ impl StoreHandle {
     ) -> Result<(), Error> {
         let checked = self.0.locations.check_failures(failures, deadline(timeout)?).await;
         checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
-    }
-
-    /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
-    /// configured ones that do not exist.
-    ///
-    /// Call this *before* reading the row, or a concurrent reservation looks like a loss.
-    pub async fn read_watermarks(
-        &self,
-        name: &SequenceName,
-        timeout: Duration,
-    ) -> Result<WatermarkReport, Error> {
-        let (_, deadline) = self.begin(timeout).await?;
-        let report = self.0.locations.inspect(name, deadline).await;
-        report.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
-    }
-
-    /// Returns the names that have a durable watermark, [applicable](WatermarkReport::applicable)
-    /// or not, and the locations that could not be listed.
-    pub async fn list_watermarks(
-        &self,
-        timeout: Duration,
-    ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), Error> {
-        let (_, deadline) = self.begin(timeout).await?;
-        let listed = self.0.locations.list(deadline).await;
-        listed.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
-    }
-
-    /// Raises a sequence's durable watermarks to `row`, which the store must have confirmed. After
-    /// an error, some locations may have been raised; calling again is safe.
-    #[doc(hidden)]
-    pub async fn raise_watermarks(
-        &self,
-        name: &SequenceName,
-        row: &Row,
-        timeout: Duration,
-    ) -> Result<(), Error> {
-        let (rng, deadline) = self.begin(timeout).await?;
-        let (state, _) = self.track(name);
-        let raise =
-            || self.locations().raise(&state.watermarks, row, None, Urgency::Immediate, deadline);
-        self.retry_read(&rng, deadline, raise).await
     }
 
     pub(crate) fn locations(&self) -> &Arc<Locations> {
@@ -321,12 +256,6 @@ impl StoreHandle {
     /// slots, so that thousands of idle ones do not delay them.
     pub(crate) fn background_slots(&self, is_in_use: bool) -> &Semaphore {
         &self.0.background_slots[usize::from(is_in_use)]
-    }
-
-    /// Returns the latest automatic recovery of each sequence, sorted by name.
-    #[doc(hidden)]
-    pub fn auto_recoveries(&self) -> Vec<AutoRecovered> {
-        self.0.recoveries.recovered()
     }
 
     async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {

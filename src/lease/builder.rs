@@ -123,7 +123,7 @@ macro_rules! options {
         }
 
         /// Sets the source of UUIDs and jitter. Defaults to the operating system.
-        #[cfg(feature = "testing")]
+        #[cfg(feature = "__simulation")]
         pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
             self.options.entropy = entropy;
             self

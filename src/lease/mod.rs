@@ -75,12 +75,12 @@ use crate::values::SequenceName;
 /// # Examples
 ///
 /// ```no_run
-/// use lamport_seq::{Lease, StoreHandle};
+/// use lamport_seq::{Client, Lease};
 ///
 /// # async fn write_report(fencing_token: i64) {}
 /// # async fn example() -> Result<(), lamport_seq::Error> {
-/// let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
-/// let lease = Lease::acquire(&store, "nightly-report").no_wait().await?;
+/// let client = Client::connect("cassandra://127.0.0.1/shop").await?;
+/// let lease = Lease::acquire(client.store(), "nightly-report").no_wait().await?;
 /// let token = lease.fencing_token();
 /// lease.run(async move { write_report(token).await }).await?;
 /// # Ok(())

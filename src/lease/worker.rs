@@ -4,7 +4,7 @@ use std::fmt;
 use std::future::IntoFuture;
 use std::ops::{Deref, RangeInclusive};
 use std::pin::Pin;
-#[cfg(feature = "testing")]
+#[cfg(feature = "__simulation")]
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::Lease;
 use super::builder::{Options, Wait, options};
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
-#[cfg(feature = "testing")]
+#[cfg(feature = "__simulation")]
 use crate::runtime::Entropy;
 use crate::values::{InvalidName, SequenceName};
 

@@ -1,14 +1,14 @@
 //! Hooks that report operations to a history recorder. They are no-ops without the `history`
 //! feature.
 
-#[cfg(not(feature = "history"))]
+#[cfg(not(feature = "__history"))]
 mod disabled;
-#[cfg(feature = "history")]
+#[cfg(feature = "__history")]
 mod enabled;
 
-#[cfg(not(feature = "history"))]
+#[cfg(not(feature = "__history"))]
 pub(crate) use self::disabled::{
     MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording,
 };
-#[cfg(feature = "history")]
+#[cfg(feature = "__history")]
 pub(crate) use self::enabled::{MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording};

@@ -11,6 +11,7 @@ use super::{Action, Evidence, Plan, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
+use crate::recovery::ext::CatalogExt as _;
 use crate::runtime::boxed;
 use crate::store::{NoticeKind, Row};
 use crate::values::{Definition, SequenceName};

@@ -124,7 +124,6 @@ pub enum Concern {
     #[error("the evidence may be incomplete; pass --complete or --incomplete")]
     Unanswered,
     /// The sequence or a column has room for a default margin of only this many IDs.
-    #[doc(hidden)]
     #[error(
         "the sequence or its columns have room for a default margin of only {0}, which may not cover \
          a day of reserves (--ahead), ranges and skips; if clients may hold or have used IDs beyond \
@@ -132,18 +131,15 @@ pub enum Concern {
     )]
     ReducedMargin(u64),
     /// The default margin takes the IDs beyond 32 bits, and no column is known.
-    #[doc(hidden)]
     #[error(
         "after this margin, the IDs no longer fit in 32 bits; if an int column stores them, pass it \
          with --column, or choose a smaller --margin"
     )]
     MarginPastInt,
     /// A scanned column cannot hold all the IDs that remain after the recovery.
-    #[doc(hidden)]
     #[error("{}", .0.advice())]
     NarrowColumn(NarrowColumn),
     /// The sequence is created from the application's data, with an assumed definition.
-    #[doc(hidden)]
     #[error(
         "only the data knows this sequence, so it starts as a new one; if it has existed before, \
          pass its original `lseq create` flags and --incomplete"

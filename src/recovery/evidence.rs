@@ -16,6 +16,7 @@ use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Repair, Verdict, WatermarkKind,
     WatermarkOrigin, WatermarkReport,
 };
+use crate::handle::StoreHandleExt as _;
 use crate::protocol::{IfDown, Retry};
 use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Record, Row};
@@ -41,7 +42,6 @@ pub struct Evidence {
     /// The furthest record of a confirmed write.
     pub record: Option<Record>,
     /// Whether the records were not searched, because the sequence is dropped.
-    #[doc(hidden)]
     pub omits_records: bool,
     /// The IDs from applicable watermarks, from the records and from the caller.
     pub observations: Vec<Observation>,
@@ -50,13 +50,10 @@ pub struct Evidence {
     /// The identity in the creation record.
     pub creation: Option<Uuid>,
     /// The number of key watermarks that were read from each location.
-    #[doc(hidden)]
     pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
     /// Whether the sequence is dropped because of a move to or from another store.
-    #[doc(hidden)]
     pub was_moved: bool,
     /// Whether that move is unfinished.
-    #[doc(hidden)]
     pub is_moving: bool,
     /// The entry of that move.
     pub(super) moved: Option<Entry>,
@@ -129,25 +126,21 @@ impl Evidence {
     }
 
     /// Returns whether clients and `lseq init` repair any lost writes without a recovery (S30).
-    #[doc(hidden)]
     pub fn is_repairable(&self) -> bool {
         self.has_claims() && !self.is_awaiting_recovery() && !self.may_be_incomplete()
     }
 
     /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
-    #[doc(hidden)]
     pub fn is_awaiting_recovery(&self) -> bool {
         self.row.is_some_and(|row| row.is_awaiting_recovery())
     }
 
     /// Returns why clients refuse the sequence until it is recovered, if they do.
-    #[doc(hidden)]
     pub fn problem(&self) -> Option<StopCause> {
         self.verdict().problem(self.row.as_ref())
     }
 
     /// Returns the tag of the store that the sequence was moved to.
-    #[doc(hidden)]
     pub fn moved_to(&self) -> Option<Uuid> {
         self.moved.map(|entry| entry.tag)
     }
@@ -209,7 +202,6 @@ impl Evidence {
     }
 
     /// Returns whether the sequence is dropped, and every source that was read agrees with its row.
-    #[doc(hidden)]
     pub fn is_intact_drop(&self) -> bool {
         self.verdict() == Verdict::Dropped(None)
             && self.row.is_some_and(|row| row.matches_creation(self.creation))

@@ -15,7 +15,7 @@ use super::comparisons::Comparisons;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{Access, Entry, Heartbeat, Journal, Method};
-use crate::handle::StoreHandle;
+use crate::handle::{StoreHandle, StoreHandleExt as _};
 use crate::runtime::{self, ClientRng, Entropy, boxed};
 use crate::store::StoreError;
 use crate::values::SequenceName;

@@ -1,6 +1,6 @@
 //! Recovery of sequences after a crash, a restore or the loss of a store.
 //!
-//! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
+//! A [`Recovery`] compares every row with the surviving evidence of reserved IDs, and moves the rows
 //! past that evidence. See `docs/guides/recovery.md` for the procedures.
 //!
 //! [`declare`] chooses a protection, with which clients recover by themselves.
@@ -28,16 +28,17 @@ mod comparisons;
 mod concern;
 mod dropped;
 mod evidence;
+pub(crate) mod ext;
 pub(crate) mod heartbeat;
 mod inventory;
 mod key_report;
 pub(crate) mod keys;
 mod margin;
-mod methods;
 mod move_lock;
 mod options;
 mod parent;
 mod plan;
+mod public;
 pub(crate) mod reconcile;
 mod records;
 mod run;
@@ -45,21 +46,24 @@ pub(crate) mod source;
 mod standing;
 mod transfer;
 
-#[doc(hidden)]
-pub use self::change::holds_evidence;
 pub use self::change::{declare, declare_replacing};
-pub use self::concern::Concern;
-pub use self::evidence::Evidence;
-#[doc(hidden)]
-pub use self::inventory::Inventory;
-pub use self::key_report::{KeyChange, KeyReport};
-pub use self::keys::{KeyAdvance, KeyRecovery, KeyValues};
+pub(crate) use self::internal::*;
 pub use self::options::{RecoveryOptions, SavedSequence};
-pub use self::plan::{Action, Plan, Target};
-pub use self::run::Recovery;
-#[doc(hidden)]
-pub use self::run::{Host, Input};
-pub use self::source::{Observation, Source, Unreadable};
-#[doc(hidden)]
-pub use self::transfer::{Transfer, Transferred};
+pub use self::plan::Action;
+pub use self::public::{PlanSummary, Recovery};
+pub use self::source::Source;
 pub use crate::evidence::Declaration;
+
+/// What other crates reach only through `__private`.
+pub(crate) mod internal {
+    pub use super::change::holds_evidence;
+    pub use super::concern::Concern;
+    pub use super::evidence::Evidence;
+    pub use super::inventory::Inventory;
+    pub use super::key_report::{KeyChange, KeyReport};
+    pub use super::keys::{KeyAdvance, KeyRecovery, KeyValues};
+    pub use super::plan::{Plan, Target};
+    pub use super::run::{Host, Input, RecoveryRun};
+    pub use super::source::{Observation, Unreadable};
+    pub use super::transfer::{Transfer, Transferred};
+}

@@ -25,10 +25,8 @@ pub struct SavedSequence {
     /// The sequence's identity, if it was saved.
     pub created: Option<Uuid>,
     /// The tag of the store that it was saved from.
-    #[doc(hidden)]
     pub store_tag: Option<Uuid>,
     /// The tag of the store that it had been moved to.
-    #[doc(hidden)]
     pub moved_to: Option<Uuid>,
 }
 
@@ -101,7 +99,6 @@ impl RecoveryOptions {
 
     /// Leaves the reservation records of intact dropped sequences unread. This suits a survey of
     /// the whole store, but not a step that relies on the final value of a dropped sequence.
-    #[doc(hidden)]
     pub fn omit_dropped_records(mut self) -> Self {
         self.omits_dropped_records = true;
         self
@@ -173,7 +170,7 @@ impl RecoveryOptions {
     /// are limited to 1% of the remaining IDs.
     ///
     /// For each key of a per-key sequence, the default is 100 IDs, but at most 1% of the capacity.
-    /// A `Recovery` gives keys and strict sequences none if a watermark store has all their
+    /// A `RecoveryRun` gives keys and strict sequences none if a watermark store has all their
     /// evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);

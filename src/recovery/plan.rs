@@ -34,7 +34,7 @@ pub enum Action {
     Revive,
     /// Ignores a sequence that was dropped or belongs to another store.
     Skip,
-    /// Changes nothing until the [blockers](Plan::blockers) are resolved.
+    /// Changes nothing until the [blockers](super::PlanSummary::blockers) are resolved.
     Blocked,
     /// Repeats a drop or a move that the row has lost, and moves the row past the evidence.
     Drop,
@@ -141,7 +141,6 @@ impl Plan {
     }
 
     /// Returns whether the store has lost writes to this sequence, and so perhaps to others.
-    #[doc(hidden)]
     pub fn shows_lost_writes(&self) -> bool {
         let Evidence { row, has_key_values, .. } = &self.evidence;
         // A list or a column may describe another store, from which the sequence is being moved.

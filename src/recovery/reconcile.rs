@@ -16,7 +16,7 @@ use super::{dropped, heartbeat};
 use crate::catalog::{Catalog, Operation, clones, dropping, inventory, moves};
 use crate::error::Error;
 use crate::evidence::{Access, CLAIM_WAIT, KeySource, KeyWatermark, Verdict, WatermarkKind};
-use crate::handle::StoreHandle;
+use crate::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{boxed, deadline, lock};

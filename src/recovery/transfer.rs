@@ -21,14 +21,15 @@ use super::keys::read_key_watermarks;
 use super::move_lock::{self, Lock};
 use super::reconcile::reconcile;
 use super::run::Servers;
-use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped};
+use super::{Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped};
 use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
     Advance, Catalog, Operation, blocked, changed, clones, dropping, inventory, moves, skipping,
 };
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Entry, Kind, Repair, WatermarkKind, refused};
-use crate::handle::StoreHandle;
+use crate::handle::{StoreHandle, StoreHandleExt as _};
+use crate::recovery::ext::CatalogExt as _;
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -36,7 +37,7 @@ use crate::values::SequenceName;
 #[derive(Debug)]
 pub struct Transfer<I> {
     source: Catalog,
-    recovery: Recovery<I>,
+    recovery: RecoveryRun<I>,
     sequences: Vec<Transferred>,
 }
 
@@ -71,7 +72,7 @@ impl<I: Input> Transfer<I> {
     /// Prepares a move. Of `options`, only the time to wait for running servers applies.
     pub fn new(source: &Catalog, options: &RecoveryOptions, input: I) -> Self {
         let options = RecoveryOptions { wait: options.wait, ..RecoveryOptions::default() };
-        let recovery = Recovery::with_input(source, options.own_watermarks(true), input);
+        let recovery = RecoveryRun::with_input(source, options.own_watermarks(true), input);
         Self { source: source.clone(), recovery, sequences: Vec::new() }
     }
 

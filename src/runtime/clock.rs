@@ -12,7 +12,7 @@ use rustix::time::{ClockId, clock_gettime};
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 /// A machine's clocks. Simulations substitute their own implementation.
-#[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "exported for tests"))]
+#[cfg_attr(not(feature = "__simulation"), expect(unreachable_pub, reason = "exported for tests"))]
 pub trait Clock: Send + Sync + 'static {
     /// Returns monotonic time since an arbitrary origin, including time spent suspended.
     fn elapsed(&self) -> Duration;

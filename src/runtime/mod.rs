@@ -33,12 +33,6 @@ use crate::error::{Error, StoreError, StoreErrorKind};
 /// A boxed, type-erased future.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Boxes a future. Kept for compatibility with earlier releases.
-#[deprecated(note = "use `Box::pin`")]
-pub fn compiled_here<'a, T>(future: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
-    Box::pin(future)
-}
-
 /// Runs `future` on the library's background thread and blocks until it completes.
 ///
 /// The first call starts the thread, and later calls share it.

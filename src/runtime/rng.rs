@@ -9,14 +9,14 @@ use uuid::Uuid;
 use crate::error::Error;
 
 /// A source of randomness for UUIDs and jitter. Simulations substitute their own implementation.
-#[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "exported for tests"))]
+#[cfg_attr(not(feature = "__simulation"), expect(unreachable_pub, reason = "exported for tests"))]
 pub trait Entropy: Send + Sync + 'static {
     /// Fills `bytes` with random data that no other client will generate, or describes the failure.
     fn fill(&self, bytes: &mut [u8]) -> Result<(), String>;
 }
 
 /// The operating system's random source.
-#[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "exported for tests"))]
+#[cfg_attr(not(feature = "__simulation"), expect(unreachable_pub, reason = "exported for tests"))]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsEntropy;
 

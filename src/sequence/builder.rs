@@ -30,7 +30,7 @@ const WAITING_BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 37;
 const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_secs(24 * 3600);
 
 /// A builder that opens a [`Sequence`] when awaited. Created by
-/// [`Client::sequence`](crate::Client::sequence) or [`Sequence::open`].
+/// [`Client::sequence`](crate::Client::sequence).
 ///
 /// Outside an async runtime, use [`open_blocking`](Self::open_blocking).
 #[derive(Clone)]
@@ -63,17 +63,13 @@ enum BlockSizing {
     Policy(Arc<dyn BlockPolicy>),
 }
 
-impl Sequence {
-    /// Returns a builder that opens the sequence `name` in `store` when awaited.
-    ///
-    /// Prefer [`Client::sequence`](crate::Client::sequence), whose sequences continue after a
-    /// recovery.
-    pub fn open<N>(store: &StoreHandle, name: N) -> SequenceBuilder
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        SequenceBuilder::new(store.clone(), name.try_into().map_err(Into::into))
-    }
+/// Returns a builder for a sequence that belongs to no client, and so does not continue after a
+/// recovery.
+pub fn open_sequence<N>(store: &StoreHandle, name: N) -> SequenceBuilder
+where
+    N: TryInto<SequenceName, Error: Into<InvalidName>>,
+{
+    SequenceBuilder::new(store.clone(), name.try_into().map_err(Into::into))
 }
 
 impl SequenceBuilder {
@@ -250,9 +246,9 @@ impl SequenceBuilder {
         self.expect(definition)
     }
 
-    /// Records this generator's operations for [`history::check`](crate::history::check()). Off by
+    /// Records this generator's operations for `lseq check`. Off by
     /// default. Use a separate recorder for each store.
-    #[cfg(feature = "history")]
+    #[cfg(feature = "__history")]
     pub fn record(mut self, recorder: &crate::history::Recorder) -> Self {
         self.recorder = recorder.into();
         self
@@ -267,14 +263,14 @@ impl SequenceBuilder {
     }
 
     /// Sets the source of attempt UUIDs. Defaults to the operating system.
-    #[cfg(feature = "testing")]
+    #[cfg(feature = "__simulation")]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
         self.entropy = entropy;
         self
     }
 
     /// Sets the tag that prefixes this generator's attempt UUIDs. Random by default.
-    #[cfg(feature = "testing")]
+    #[cfg(feature = "__simulation")]
     pub fn tag(mut self, tag: [u8; 6]) -> Self {
         self.tag = Some(tag);
         self

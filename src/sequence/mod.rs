@@ -43,12 +43,12 @@ use std::task::{Context, Poll};
 pub use self::block_size::{Adaptive, BlockPolicy, MAX_BLOCK_TIME, Usage};
 use self::buffer::Blocks;
 pub(crate) use self::builder::check_ahead;
-pub use self::builder::{SequenceBuilder, wait_for_room};
+pub use self::builder::{SequenceBuilder, open_sequence, wait_for_room};
 pub use self::call_queue::{Call, CallQueue};
 pub(crate) use self::demand::MIN_LOOKAHEAD;
 use self::generator::{Generator, Shortfall};
 pub use self::local::LocalSequence;
-pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};
+pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder, open_per_key};
 pub use self::state::{State, Statistics, TryNextError};
 pub(crate) use self::supervisor::Supervisor;
 use crate::error::{Error, invalid};
@@ -380,11 +380,8 @@ impl Sequence {
         if generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }
 
-    /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since
-    /// found the sequence recovered. Performs no I/O.
-    ///
-    /// This generator stays stopped. [Open](Self::open) another on the same store handle. A
-    /// sequence of a [`Client`](crate::Client) does that by itself.
+    /// Returns whether the sequence has stopped and was since found to be recovered, but its client
+    /// has yet to reopen it. Performs no I/O.
     #[inline]
     pub fn can_reopen(&self) -> bool {
         self.current().protocol.state.is_superseded()
@@ -427,12 +424,6 @@ impl Sequence {
         let max_jump = self.current().policy.max_jump;
         let state = &self.current().protocol.state;
         state.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
-    }
-
-    /// The original name of [`check_jump`](Self::check_jump).
-    #[doc(hidden)]
-    pub fn consent(&self, count: u64) -> Result<(), Error> {
-        self.check_jump(count)
     }
 }
 

@@ -14,6 +14,7 @@ pub use self::columns::parse_columns;
 pub use self::config::{Config, KEYS, Password, parse, parse_timeout};
 pub use self::variables::{password_variable, read_password, user_directory};
 pub use self::watermarks::{Independent, Watermarks};
+use crate::connect::connect_store;
 use crate::error::{Error, invalid_setting};
 use crate::handle::{IdColumns, StoreHandle};
 use crate::runtime::{TIMEOUT, boxed};
@@ -104,7 +105,7 @@ impl Settings {
 
     #[boxed]
     async fn connect_alone(&self, timeout: Duration) -> Result<StoreHandle, Error> {
-        let mut connect = StoreHandle::connect(&self.url).timeout(timeout).create(self.creates);
+        let mut connect = connect_store(&self.url).timeout(timeout).create(self.creates);
         connect.password.clone_from(&self.password.text);
         connect.password_file.clone_from(&self.password.file);
         connect.await

@@ -12,6 +12,8 @@ use crate::handle::StoreHandle;
 use crate::runtime::boxed;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 use crate::store::sql::SqlWatermarks;
+#[cfg(all(feature = "cassandra", any(feature = "mysql", feature = "postgres")))]
+use crate::store::sql::schemas::SqlWatermarksExt as _;
 use crate::store::{WatermarkDirectory, WatermarkStore};
 use crate::text::{self, SqlUrl};
 

@@ -23,7 +23,6 @@ impl Row {
     }
 
     /// Returns whether `created` is the identity that all keys share.
-    #[doc(hidden)]
     pub fn is_key_identity(created: Uuid) -> bool {
         created == KEY_IDENTITY
     }
@@ -34,7 +33,6 @@ impl Row {
     }
 
     /// Returns whether an identity, such as that in a creation record, is a per-key sequence's.
-    #[doc(hidden)]
     pub fn is_per_key_identity(created: Uuid) -> bool {
         created.as_bytes().starts_with(PARENT_TAG)
     }

@@ -77,14 +77,15 @@ impl MemoryStore {
     }
 
     /// Copies all tables.
-    #[cfg(all(feature = "testing", feature = "history"))]
-    pub(crate) fn backup(&self) -> Self {
+    #[cfg(feature = "__simulation")]
+    #[must_use]
+    pub fn backup(&self) -> Self {
         Self(Arc::new(Mutex::new(self.lock().clone())))
     }
 
     /// Exchanges all tables with those of `other`.
-    #[cfg(all(feature = "testing", feature = "history"))]
-    pub(crate) fn exchange(&self, other: &Self) {
+    #[cfg(feature = "__simulation")]
+    pub fn exchange(&self, other: &Self) {
         std::mem::swap(&mut *self.lock(), &mut *other.lock());
     }
 

@@ -44,41 +44,36 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-#[doc(hidden)]
-pub use self::address::address;
 pub use self::cluster::Cluster;
 pub(crate) use self::cluster::{Checked, check_wrapped};
-#[doc(hidden)]
-pub use self::cluster::{ClusterBackend, ProtectionNote};
+pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
-#[doc(hidden)]
-pub use self::nodes::{NodeStatus, Nodes, Silence};
 pub(crate) use self::notice::notices_of;
 pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 pub(crate) use self::repeat::repeat_read;
-#[doc(hidden)]
-pub use self::replicas::Replicas;
-#[doc(hidden)]
-pub use self::ring::Ring;
 pub(crate) use self::ring::{Rows, Token};
-#[doc(hidden)]
-pub use self::waiting_list::{Ticket, WaitingList};
 #[cfg(fuzzing)]
 pub use self::watermark::check_compaction;
 pub use self::watermark::{
-    DurableWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkStore,
+    Claim, Claimed, Claims, DurableWatermark, StoreIdentity, Upkeep, WatermarkDirectory,
+    WatermarkStore,
 };
 pub use crate::error::{StoreError, StoreErrorKind};
-// The public paths of these two groups are in this module, but no store uses them.
-pub use crate::connect::Connect;
-pub use crate::evidence::{
-    FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
-    WatermarkReport,
-};
-pub use crate::handle::StoreHandle;
+// The public paths of these are in this module, but no store uses them.
+pub use crate::evidence::{WatermarkKind, WatermarkOptions, WatermarkOrigin};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
+
+/// What other crates reach only through `__private`.
+pub(crate) mod internal {
+    pub use super::address::address;
+    pub use super::cluster::{ClusterBackend, ProtectionNote};
+    pub use super::nodes::{NodeStatus, Nodes, Silence};
+    pub use super::replicas::Replicas;
+    pub use super::ring::Ring;
+    pub use super::waiting_list::{Ticket, WaitingList};
+}
 
 /// The future returned by [`Store`] methods. It is boxed so that a store can be a trait object.
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;

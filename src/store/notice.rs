@@ -7,7 +7,7 @@ use super::{Store, StoreError, StoreFuture, refused};
 use crate::runtime::{Entropy as _, OsEntropy, boxed};
 use crate::values::SequenceName;
 
-/// Storage for the notices that a [`Follower`](crate::Follower) polls.
+/// Storage for the notices that each [`Client`](crate::Client) polls.
 ///
 /// A store keeps one notice per sequence and kind, and one store-wide *token* that changes with
 /// every notice. Reads must reflect all completed posts, and every call must complete by its

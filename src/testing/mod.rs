@@ -1,12 +1,9 @@
-//! Test utilities: an in-memory store, a conformance suite for store implementations, and
-//! deterministic simulation.
+//! An in-memory store for unit tests.
+//!
+//! To test a custom store, use [`conformance_tests!`](crate::conformance_tests).
 
-mod clock;
-pub mod conformance;
-#[cfg(feature = "history")]
-pub mod simulation;
+pub(crate) mod conformance;
+#[cfg(feature = "__simulation")]
+pub(crate) mod seeded;
 
-pub use self::clock::SimulatedClock;
-pub use crate::runtime::clock::Clock;
-pub use crate::runtime::rng::{Entropy, OsEntropy};
 pub use crate::store::memory::MemoryStore;

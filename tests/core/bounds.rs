@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lamport_seq::history::event::Process;
-use lamport_seq::history::{Options, Recorder, Source, check};
+use lamport_seq::__private::history::event::Process;
+use lamport_seq::__private::history::{Options, Recorder, Source, check};
+use lamport_seq::__private::open_sequence;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Definition, DefinitionBuilder, Error, IdRange, InvalidDefinition, Sequence,
@@ -14,7 +15,7 @@ use test_support::{SharedBuffer, assert_matches};
 async fn open(definition: DefinitionBuilder, block_size: u64) -> Sequence {
     let store = StoreHandle::new(MemoryStore::new());
     let definition = definition.build().unwrap();
-    Sequence::open(&store, "s").block_size(block_size).create_if_missing(definition).await.unwrap()
+    open_sequence(&store, "s").block_size(block_size).create_if_missing(definition).await.unwrap()
 }
 
 /// Drains the sequence, then checks that every method keeps reporting exhaustion.
@@ -69,7 +70,7 @@ fn s12_a_start_whose_predecessor_overflows_is_rejected() {
 async fn s12_a_large_jump_needs_confirmation() {
     let definition = Definition::builder().int().build().unwrap();
     let store = StoreHandle::new(MemoryStore::new());
-    let open = || Sequence::open(&store, "s").create_if_missing(definition);
+    let open = || open_sequence(&store, "s").create_if_missing(definition);
     let unconfirmed = open().await.unwrap();
     for error in [
         unconfirmed.reserve(50_000_000).await.unwrap_err(),
@@ -107,7 +108,7 @@ async fn reserving_more_than_is_left_changes_nothing() {
 #[tokio::test]
 async fn s12_a_call_for_more_than_is_left_takes_nothing_from_others() {
     let store = StoreHandle::new(MemoryStore::new());
-    let open = || Sequence::open(&store, "s").create_if_missing(few());
+    let open = || open_sequence(&store, "s").create_if_missing(few());
     let (greedy, modest) = (open().await.unwrap(), open().await.unwrap());
     let (refused, served) = tokio::join!(greedy.next_ids(101), greedy.next_id());
     assert!(matches!(refused, Err(Error::Exhausted { left: 100 | 99, wanted: 101, .. })));
@@ -125,13 +126,13 @@ fn few() -> Definition {
 async fn options_out_of_bounds_are_refused() {
     let store = StoreHandle::new(MemoryStore::new());
     for builder in [
-        Sequence::open(&store, "s").block_size(0),
-        Sequence::open(&store, "s").block_size((1 << 30) + 1),
-        Sequence::open(&store, "s").timeout(std::time::Duration::ZERO),
+        open_sequence(&store, "s").block_size(0),
+        open_sequence(&store, "s").block_size((1 << 30) + 1),
+        open_sequence(&store, "s").timeout(std::time::Duration::ZERO),
     ] {
         assert!(matches!(builder.await, Err(Error::InvalidOption(_))));
     }
-    assert!(matches!(Sequence::open(&store, "").await, Err(Error::InvalidName(_))));
+    assert!(matches!(open_sequence(&store, "").await, Err(Error::InvalidName(_))));
     let sequence = open(Definition::builder(), 1).await;
     assert!(matches!(sequence.reserve(0).await, Err(Error::InvalidOption(_))));
     assert!(sequence.next_ids(0).await.unwrap().is_empty());
@@ -144,7 +145,7 @@ async fn s12_a_range_larger_than_any_block_does_not_exhaust_the_sequence() {
     let int = Definition::builder().int().build().unwrap();
     // Separate handles simulate two processes.
     let [sequence, other] = [(); 2].map(|()| StoreHandle::new(store.clone()));
-    let sequence = Sequence::open(&sequence, "int").create_if_missing(int).await.unwrap();
+    let sequence = open_sequence(&sequence, "int").create_if_missing(int).await.unwrap();
     let far = Advance::above(1_000_000_000).max_jump(u64::MAX);
     Catalog::new(&other).advance("int", far).await.unwrap();
     let error = sequence.next_range(20_000_000).await.unwrap_err();
@@ -169,10 +170,10 @@ async fn a_range_cannot_span_another_clients_reservation() {
     let store = MemoryStore::new();
     let few = Definition::builder().max_value(111).build().unwrap();
     let [one, other] = [(); 2].map(|()| StoreHandle::new(store.clone()));
-    let open = Sequence::open(&one, "s").block_size(32).create_if_missing(few);
+    let open = open_sequence(&one, "s").block_size(32).create_if_missing(few);
     let sequence = open.await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
-    assert_eq!(Sequence::open(&other, "s").await.unwrap().reserve(9).await.unwrap().last(), 41);
+    assert_eq!(open_sequence(&other, "s").await.unwrap().reserve(9).await.unwrap().last(), 41);
     let error = sequence.next_range(71).await.unwrap_err();
     assert_matches!(error, Error::Exhausted { left: 70, wanted: 71, .. });
     assert_eq!(sequence.next_range(70).await.unwrap().first(), 42);
@@ -183,7 +184,7 @@ async fn a_range_cannot_span_another_clients_reservation() {
 async fn ranges_can_consume_a_sequence_completely() {
     let store = StoreHandle::new(MemoryStore::new());
     let small = Definition::builder().max_value(120).build().unwrap();
-    let open = Sequence::open(&store, "small").ahead(std::time::Duration::from_secs(60));
+    let open = open_sequence(&store, "small").ahead(std::time::Duration::from_secs(60));
     let sequence = open.create_if_missing(small).await.unwrap();
     for (count, last) in [(50, 50), (50, 100), (1, 101), (19, 120)] {
         let range = sequence.next_range(count).await.unwrap();
@@ -198,7 +199,7 @@ async fn a_range_spanning_two_reservations_is_recorded_in_parts() {
     let clock = move || time.fetch_add(1, Ordering::SeqCst);
     let recorder = Recorder::to_writer(buffer.clone(), Process::current("a"), clock).unwrap();
     let store = StoreHandle::new(MemoryStore::new());
-    let open = Sequence::open(&store, "s").block_size(32).create_if_missing(few());
+    let open = open_sequence(&store, "s").block_size(32).create_if_missing(few());
     let sequence = open.record(&recorder).await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     assert_eq!(sequence.next_range(99).await.unwrap().last(), 100);

@@ -1,7 +1,8 @@
 //! Sequence administration through the catalog.
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceName, StoreHandle};
+use lamport_seq::{Advance, Catalog, Definition, Error, SequenceName, StoreHandle};
 use test_support::assert_matches;
 
 fn catalog() -> (Catalog, StoreHandle) {
@@ -29,7 +30,7 @@ async fn operations_on_a_missing_sequence_return_not_found() {
         catalog.advance("s", Advance::above(1)).await.unwrap_err(),
         catalog.alter("s", None, Some(5)).await.unwrap_err(),
         catalog.drop("s").await.unwrap_err(),
-        Sequence::open(&store, "s").await.unwrap_err(),
+        open_sequence(&store, "s").await.unwrap_err(),
     ] {
         assert_matches!(error, Error::NotFound { .. });
     }
@@ -45,7 +46,7 @@ async fn recreating_an_unknown_sequence_starts_beyond_the_given_id() {
     let real = catalog.advance("s", back).await.unwrap();
     assert_eq!((dry, real.before, real.after, real.recreated), (real, None, 500, true));
     // The definition must still match the one that applications pass to `create_if_missing`.
-    let opened = Sequence::open(&store, "s").create_if_missing(Definition::default()).await;
+    let opened = open_sequence(&store, "s").create_if_missing(Definition::default()).await;
     assert_eq!(opened.unwrap().next_id().await.unwrap(), 501);
 }
 
@@ -83,7 +84,7 @@ async fn s10_bounds_only_widen() {
     let (catalog, store) = catalog();
     let small = Definition::builder().max_value(10).build().unwrap();
     catalog.create("s", small).await.unwrap();
-    let sequence = Sequence::open(&store, "s").await.unwrap();
+    let sequence = open_sequence(&store, "s").await.unwrap();
     sequence.next_ids(10).await.unwrap();
     let before = catalog.get("s").await.unwrap().timestamp;
     assert_matches!(catalog.alter("s", None, Some(9)).await, Err(Error::NotWider { .. }));

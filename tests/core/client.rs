@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, declare};
+use lamport_seq::__private::Follower;
+use lamport_seq::__private::recovery::RecoveryRun;
+use lamport_seq::recovery::{Declaration, RecoveryOptions, declare};
 use lamport_seq::store::{Notices, Row, Store, WatermarkOptions};
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Catalog, Client, Definition, Error, Follower, LamportTimestamp, SequenceName, State,
+    Advance, Catalog, Client, Definition, Error, LamportTimestamp, SequenceName, State,
     StoreHandle, TryNextError,
 };
+use lamport_seq_simulate::SimulatedClock;
 use test_support::faulty::orders;
 use test_support::outage::Databases;
 use test_support::panicking::Panicking;
@@ -70,7 +73,7 @@ impl Site {
 
     async fn recover(&self) {
         let options = RecoveryOptions::default().complete(true).wait(Duration::ZERO);
-        Recovery::new(&self.operator(), options).execute().await.unwrap();
+        RecoveryRun::new(&self.operator(), options).execute().await.unwrap();
         settle().await;
     }
 }

@@ -11,16 +11,16 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::{join, join_all, try_join_all};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::store::{Ticket, WaitingList};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{
-    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, Ticket, WaitingList,
-};
+use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::{Chance, SimulatedConnection, SimulatedStore};
 use lamport_seq::{
     Catalog, Client, Definition, LamportTimestamp, Sequence, SequenceBuilder, SequenceName,
     StoreHandle,
 };
+use lamport_seq_simulate::{Chance, SimulatedConnection, SimulatedStore};
 use test_support::outage::{Databases, Link};
 use test_support::{Intercepted, Interceptor, StoreResult, assert_contains};
 use tokio::sync::Mutex;
@@ -64,7 +64,7 @@ impl Coordinator {
 
     fn open(&self, is_strict: bool) -> SequenceBuilder {
         let definition = Definition::builder().strict(is_strict).build().unwrap();
-        let open = Sequence::open(&StoreHandle::new(Intercepted(self.clone())), "orders");
+        let open = open_sequence(&StoreHandle::new(Intercepted(self.clone())), "orders");
         let open = if is_strict { open } else { open.block_size(100) };
         open.entropy(Arc::new(self.chance.clone())).create_if_missing(definition)
     }
@@ -209,7 +209,7 @@ async fn open_on_paxos_v1(
     databases.set(Link::Distant(Duration::from_millis(2)), Link::Distant(Duration::from_millis(1)));
 
     let open = async |_| {
-        Sequence::open(&connect(), "orders").entropy(Arc::new(chance.clone())).await.unwrap()
+        open_sequence(&connect(), "orders").entropy(Arc::new(chance.clone())).await.unwrap()
     };
     store.0.set_has_list(first == FirstWrite::InLine);
     let clients = join_all((0..count).map(open)).await;
@@ -316,7 +316,7 @@ impl Interceptor for Outrun {
 async fn a_call_that_fails_under_contention_says_so() {
     for error in [StoreErrorKind::NotApplied, StoreErrorKind::Unknown] {
         let store = StoreHandle::new(Intercepted(Outrun { memory: MemoryStore::new(), error }));
-        let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default());
+        let orders = open_sequence(&store, "orders").create_if_missing(Definition::default());
         let orders = orders.await.unwrap();
 
         let failure = orders.reserve(10).await.unwrap_err();

@@ -10,17 +10,19 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lamport_seq::__private::{BoxFuture, admin};
-use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, Source, declare};
+use lamport_seq::__private::recovery::RecoveryRun;
+use lamport_seq::__private::store::{NodeStatus, Nodes};
+use lamport_seq::__private::{
+    BoxFuture, Follower, StoreHandleExt as _, admin, connect_store, open_per_key, open_sequence,
+};
+use lamport_seq::recovery::{Declaration, RecoveryOptions, Source, declare};
 use lamport_seq::store::{
-    DurableWatermark, NodeStatus, Nodes, Records, Row, Store, StoreError, StoreErrorKind,
-    StoreFuture, WatermarkOptions, WatermarkStore,
+    DurableWatermark, Records, Row, Store, StoreError, StoreErrorKind, StoreFuture,
+    WatermarkOptions, WatermarkStore,
 };
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{
-    Advance, Catalog, Definition, Follower, PerKeySequence, Sequence, SequenceName, StopCause,
-    StoreHandle,
-};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Advance, Catalog, Definition, Sequence, SequenceName, StopCause, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::faulty::orders;
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor};
@@ -175,7 +177,7 @@ async fn client_of(definition: Definition) -> (Arc<Site>, StoreHandle, Sequence)
     declare(&Catalog::new(&store), SKIP).await.unwrap();
     Catalog::new(&store).create(orders(), definition).await.unwrap();
     tokio::spawn(admin::recover_if_declared(Follower::new(&store).await).run());
-    let open = Sequence::open(&store, orders()).block_size(1).prefetch(false).timeout(MINUTE);
+    let open = open_sequence(&store, orders()).block_size(1).prefetch(false).timeout(MINUTE);
     let sequence = open.await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     (site, store, sequence)
@@ -240,21 +242,21 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
         let other_host = connect(&site);
         for error in [
             sequence.next_id().await.unwrap_err(),
-            Sequence::open(&other_host.fresh(), orders()).await.unwrap_err(),
+            open_sequence(&other_host.fresh(), orders()).await.unwrap_err(),
             Catalog::new(&other_host).advance(orders(), Advance::above(1)).await.unwrap_err(),
         ] {
             assert_eq!(error.stop().unwrap().cause, StopCause::AwaitingRecovery);
         }
         // The host's copy of the stop outlasts the store's.
         site.table.clear_watermarks();
-        Sequence::open(&store.fresh(), orders()).await.unwrap_err();
+        open_sequence(&store.fresh(), orders()).await.unwrap_err();
 
-        let recover = |options| Recovery::new(&Catalog::new(&other_host), options);
+        let recover = |options| RecoveryRun::new(&Catalog::new(&other_host), options);
         let mut unaided = recover(RecoveryOptions::default());
         unaided.plan().await.unwrap();
         assert_eq!(unaided.plans().next().unwrap().1.unwrap().blockers[0].id(), "small-margin");
         recover(options).execute().await.unwrap();
-        let resumed = Sequence::open(&store.fresh(), orders()).await.unwrap();
+        let resumed = open_sequence(&store.fresh(), orders()).await.unwrap();
         assert_eq!(resumed.next_id().await.unwrap(), next);
     }
 }
@@ -288,7 +290,7 @@ async fn declared_as(declaration: Declaration) -> Arc<Site> {
 /// Reserves like a command. Returns the first ID, and how often that has waited for the disk.
 async fn alloc(site: &Arc<Site>, count: u64) -> (i64, u64) {
     let began = Instant::now();
-    let sequence = Sequence::open(&connect(site), orders()).await.unwrap();
+    let sequence = open_sequence(&connect(site), orders()).await.unwrap();
     let first = sequence.reserve(count).await.unwrap().first();
     let waits = began.elapsed().as_secs() / SYNC_TIME.as_secs();
     assert!(waits > 0 || began.elapsed().is_zero(), "took {:?}", began.elapsed());
@@ -313,7 +315,7 @@ async fn s25_a_skip_is_a_million_ids_whatever_was_reserved_before() {
     let site = declared().await;
     site.keeps_records.store(true, Relaxed);
     let store = connect(&site);
-    Sequence::open(&store, orders()).await.unwrap().reserve(3_000_000).await.unwrap();
+    open_sequence(&store, orders()).await.unwrap().reserve(3_000_000).await.unwrap();
     assert!(store.flush_records(MINUTE).await);
     drop(store);
 
@@ -329,7 +331,7 @@ async fn s25_a_sequence_skips_if_ten_million_ids_remain() {
         Catalog::new(&connect(&site)).create("receipts", definition).await.unwrap();
         site.restart();
 
-        let opened = Sequence::open(&connect(&site), "receipts").await;
+        let opened = open_sequence(&connect(&site), "receipts").await;
         match expected {
             Some(id) => assert_eq!(opened.unwrap().next_id().await.unwrap(), id),
             None => {
@@ -346,7 +348,7 @@ async fn s25_a_client_that_has_only_read_a_lost_range_does_not_stop() {
     sleep(MINUTE).await;
     let old = site.row().await;
     timeout(Duration::from_secs(5), alloc(&site, 3_000_000)).await.unwrap_err();
-    let reader = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
+    let reader = open_sequence(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
 
     site.is_silent.store(true, Relaxed);
     sleep(MINUTE).await;
@@ -359,7 +361,7 @@ async fn s25_a_client_that_has_only_read_a_lost_range_does_not_stop() {
 #[tokio::test(start_paused = true)]
 async fn s32_a_running_client_obeys_each_new_declaration() {
     let site = undeclared().await;
-    let sequence = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
+    let sequence = open_sequence(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
     sequence.reserve(5_000_000).await.unwrap();
     assert_eq!(site.polls.load(Relaxed), 1, "only to warn about the missing protection");
     let began = Instant::now();
@@ -380,7 +382,7 @@ async fn s32_a_running_client_obeys_each_new_declaration() {
 async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
     let (site, directory) = (Arc::default(), tempfile::tempdir().unwrap());
     let url = format!("sqlite:{}", directory.path().join("independent.db").display());
-    let independent = StoreHandle::connect(&url).create(true).await.unwrap();
+    let independent = connect_store(&url).create(true).await.unwrap();
     let options =
         WatermarkOptions::default().independent(independent.store().watermarks().unwrap());
     let store = connect(&site).with_watermarks(options);
@@ -389,7 +391,7 @@ async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
     site.polls.store(0, Relaxed);
     catalog.create(orders(), Definition::default()).await.unwrap();
     let _follower = admin::recover_if_declared(Follower::new(&store).await);
-    assert_eq!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap(), 1);
+    assert_eq!(open_sequence(&store, orders()).await.unwrap().next_id().await.unwrap(), 1);
     assert_eq!(site.polls.load(Relaxed), 0);
 }
 
@@ -408,7 +410,7 @@ async fn s32_keys_need_consent_unless_every_write_is_synced() {
         let catalog = Catalog::new(&connect(&site));
         catalog.create_per_key("tickets", Definition::default()).await.unwrap();
         declare(&catalog, SKIP).await.unwrap();
-        let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
+        let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
         if !is_synced {
             let error = tickets.next_id("a").await.unwrap_err();
             assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
@@ -425,7 +427,7 @@ async fn s24_nodes_that_hide_their_restarts_are_refused_with_the_cause() {
     old.is_proxy.store(true, Relaxed);
     for error in [
         declare(&Catalog::new(&connect(&new)), SKIP).await.unwrap_err(),
-        Sequence::open(&connect(&old), orders()).await.unwrap_err(),
+        open_sequence(&connect(&old), orders()).await.unwrap_err(),
     ] {
         assert!(!error.is_retryable() && format!("{error:?}").contains("proxy"), "{error:?}");
     }
@@ -454,7 +456,7 @@ async fn s33_a_large_advance_returns_once_it_is_on_disk() {
 
 #[tokio::test(start_paused = true)]
 async fn s33_a_wait_for_the_disk_does_not_count_toward_the_timeout() {
-    let open = Sequence::open(&connect(&declared().await), orders()).block_size(2_000_000);
+    let open = open_sequence(&connect(&declared().await), orders()).block_size(2_000_000);
     let sequence = open.await.unwrap();
     let behind_the_block = async {
         sleep(Duration::from_secs(1)).await;
@@ -471,7 +473,7 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
     let site = declared().await;
     sleep(MINUTE).await;
     let old = site.row().await;
-    let sequence = Sequence::open(&connect(&site), orders()).await.unwrap();
+    let sequence = open_sequence(&connect(&site), orders()).await.unwrap();
     let reserving = tokio::spawn(async move { sequence.reserve(2_000_000).await });
     sleep(Duration::from_secs(14)).await;
     site.set_back(old);
@@ -480,7 +482,7 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
     // A skip that leaves the checkpoint as it is, like that of an earlier release.
     let (scope, name) = ("journal/checkpoints", old.created.unwrap().to_string().parse().unwrap());
     let lost = site.table.read_watermarks(scope, &name, Instant::now() + MINUTE).await.unwrap()[0];
-    let sequence = Sequence::open(&connect(&site), orders()).await.unwrap();
+    let sequence = open_sequence(&connect(&site), orders()).await.unwrap();
     site.table.clear_watermarks();
     site.table.raise_watermark(scope, &name, lost, Instant::now() + MINUTE).await.unwrap();
     let began = Instant::now();
@@ -502,7 +504,7 @@ async fn s33_a_revived_sequence_issues_no_id_until_it_is_on_disk() {
 #[tokio::test(start_paused = true)]
 async fn s33_callers_with_a_short_timeout_get_a_new_sequence_in_the_end() {
     let store = connect(&declared().await);
-    let open = || Sequence::open(&store, "new").create_if_missing(Definition::default());
+    let open = || open_sequence(&store, "new").create_if_missing(Definition::default());
     for _ in 0..2 {
         timeout(Duration::from_secs(10), open()).await.unwrap_err();
     }
@@ -532,7 +534,8 @@ async fn s33_a_recovery_succeeds_only_if_no_crash_has_undone_it() {
         let old = site.row().await;
         let options = RecoveryOptions::default().complete(true).wait(Duration::from_secs(5));
         let options = options.observed(Source::Operator, 20_000_000);
-        let mut recovery = Recovery::new(&Catalog::new(&connect(&site)), options).only([orders()]);
+        let mut recovery =
+            RecoveryRun::new(&Catalog::new(&connect(&site)), options).only([orders()]);
         let lose = async {
             let Some(seconds) = crash else { return };
             sleep(Duration::from_secs(seconds)).await;
@@ -582,7 +585,7 @@ async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
             declare(&Catalog::new(&store).timeout(MINUTE), declaration).await.unwrap();
         }
         for _ in 0..2 {
-            Sequence::open(&store, orders()).timeout(MINUTE).await.unwrap();
+            open_sequence(&store, orders()).timeout(MINUTE).await.unwrap();
             sleep(MINUTE).await;
         }
         assert_eq!(log.text().matches("can lose writes").count(), expected, "{}", log.text());
@@ -592,7 +595,7 @@ async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
 /// Opens `count` sequences, each of which issues ID 1. Returns them with their rows before that.
 async fn open_many(site: &Site, store: &StoreHandle, count: usize) -> Vec<(Sequence, Row)> {
     let opened = (0..count).map(async |number| {
-        let open = Sequence::open(store, format!("s{number}")).timeout(10 * MINUTE);
+        let open = open_sequence(store, format!("s{number}")).timeout(10 * MINUTE);
         let sequence = open.create_if_missing(Definition::default()).await.unwrap();
         let old = site.rows.read(sequence.name(), Instant::now() + MINUTE).await.unwrap().unwrap();
         sequence.reserve(1).await.unwrap();
@@ -636,7 +639,7 @@ async fn wait_of_callers(
         while reserved.is_err() && began.elapsed() < 10 * MINUTE {
             sleep(Duration::from_millis(100)).await;
             reserved = if sequence.can_reopen() {
-                Sequence::open(&store, sequence.name()).await.unwrap().reserve(1).await
+                open_sequence(&store, sequence.name()).await.unwrap().reserve(1).await
             } else {
                 sequence.reserve(1).await
             };
@@ -672,7 +675,7 @@ async fn s25_a_command_does_not_wait_for_other_sequences_and_leaves_them_due() {
         // Each sequence skips exactly once, whichever command gets to it.
         for (name, expected) in [("s0", 1_000_002), ("s1", 1_000_002), ("s0", 1_000_003)] {
             let began = Instant::now();
-            let sequence = Sequence::open(&connect(&site), name).await.unwrap();
+            let sequence = open_sequence(&connect(&site), name).await.unwrap();
             assert_eq!(sequence.reserve(1).await.unwrap().first(), expected);
             longest = longest.max(began.elapsed());
         }
@@ -686,13 +689,13 @@ async fn s25_a_request_during_the_skip_stops_neither_a_key_nor_a_new_sequence() 
     let site = declared_as(Declaration::Skip { allows_keys: true }).await;
     let catalog = Catalog::new(&connect(&site));
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
-    let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
+    let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
     tickets.next_id("a").await.unwrap();
     drop((catalog, tickets));
     crash(&site, &[]);
     let (store, bounded) = (connect(&site), Definition::builder().max_value(9).build().unwrap());
-    Sequence::open(&store, "tickets:a").await.unwrap_err();
-    let new = Sequence::open(&store, "new").create_if_missing(bounded).await.unwrap();
+    open_sequence(&store, "tickets:a").await.unwrap_err();
+    let new = open_sequence(&store, "new").create_if_missing(bounded).await.unwrap();
     assert_eq!(new.next_id().await.unwrap(), 1);
     let stops = site.table.list_watermarks("journal/margins", Instant::now() + MINUTE).await;
     assert_eq!(stops.unwrap(), []);

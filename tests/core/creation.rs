@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::{Store, StoreErrorKind};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{
-    Advance, Catalog, Definition, Error, InvalidName, Sequence, StopCause, StoreHandle,
-};
+use lamport_seq::{Advance, Catalog, Definition, Error, InvalidName, StopCause, StoreHandle};
 use test_support::faulty::{FaultyStore, orders, tens};
 use test_support::{assert_matches, stop_cause};
 use tokio::time::Instant;
@@ -73,7 +72,7 @@ async fn s6_a_late_insert_with_a_stale_identity_is_a_stop() {
     memory.tamper(&name, None);
     let late = lamport_seq::store::Row::unused(Definition::default(), old);
     memory.insert(&name, &late, deadline).await.unwrap();
-    let cause = stop_cause(Sequence::open(&StoreHandle::new(memory), "orders").await);
+    let cause = stop_cause(open_sequence(&StoreHandle::new(memory), "orders").await);
     assert_matches!(cause, StopCause::Recreated { .. });
 }
 
@@ -91,7 +90,7 @@ async fn a_row_without_a_creation_record_is_not_adopted_silently() {
     let memory = MemoryStore::new();
     let row = lamport_seq::store::Row::unused(Definition::default(), Uuid::from_u128(1));
     memory.tamper(&orders(), Some(row));
-    let opened = Sequence::open(&StoreHandle::new(memory), "orders").await;
+    let opened = open_sequence(&StoreHandle::new(memory), "orders").await;
     assert_matches!(opened, Err(Error::NotAdopted { .. }));
 }
 
@@ -152,13 +151,13 @@ async fn look_alike_names_are_rejected_at_creation() {
     let catalog = Catalog::new(&store);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}"] {
         let definition = Definition::default();
-        let opened = Sequence::open(&store, name).create_if_missing(definition).await.err();
+        let opened = open_sequence(&store, name).create_if_missing(definition).await.err();
         for error in [opened, catalog.create(name, definition).await.err()] {
             let error = error.unwrap();
             assert_matches!(error, Error::InvalidName(InvalidName::Deceptive(_)));
             assert!(!error.to_string().contains(name), "{error}");
         }
-        let error = Sequence::open(&store, name).await.err().unwrap();
+        let error = open_sequence(&store, name).await.err().unwrap();
         assert!(error.hint().unwrap().contains("invisible character"), "{error}");
     }
     assert_eq!(catalog.list(None, 9).await.unwrap(), []);

@@ -4,7 +4,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use lamport_seq::{Advance, Catalog, Error, Sequence};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{Advance, Catalog, Error};
 
 use crate::in_flight::paused;
 use test_support::faulty::{Fault, FaultyStore, opened, tens};
@@ -30,7 +31,7 @@ async fn s13_an_out_of_range_timeout_is_rejected() {
         for error in [
             catalog.get("orders").await.unwrap_err(),
             catalog.list(None, 1).await.unwrap_err(),
-            Sequence::open(&store, "orders").timeout(timeout).await.unwrap_err(),
+            open_sequence(&store, "orders").timeout(timeout).await.unwrap_err(),
         ] {
             assert!(matches!(error, Error::InvalidOption(_)), "{error:?}");
         }

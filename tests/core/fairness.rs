@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::poll;
+use lamport_seq::__private::open_sequence;
 use lamport_seq::{Definition, Sequence};
 use test_support::faulty::{Fault, FaultyStore, opened, tens};
 use tokio::sync::oneshot;
@@ -89,7 +90,7 @@ async fn s13_reserve_times_out_when_the_store_hangs() {
 
 async fn strict(store: &FaultyStore) -> Sequence {
     let strict = Definition::builder().strict(true).build().unwrap();
-    Sequence::open(&store.handle(), "strict").create_if_missing(strict).await.unwrap()
+    open_sequence(&store.handle(), "strict").create_if_missing(strict).await.unwrap()
 }
 
 /// Each caller arrives once the previous one is waiting, like a batch that was just served.

@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lamport_seq::__private::{Follower, StoreHandleExt as _, open_sequence};
 use lamport_seq::store::{
     Change, Notice, Notices, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Catalog, Definition, Follower, LamportTimestamp, Sequence, SequenceName, State,
-    StoreHandle,
+    Advance, Catalog, Definition, LamportTimestamp, Sequence, SequenceName, State, StoreHandle,
 };
 use test_support::faulty::{FaultyStore, orders, tens};
 use test_support::{Intercepted, Interceptor, SharedBuffer, StoreResult, take};
@@ -108,7 +108,7 @@ impl Notices for Cluster {
 
 /// Opens a sequence and buffers ten IDs.
 async fn open(store: &StoreHandle, name: &str) -> Sequence {
-    let builder = Sequence::open(store, name).block_size(10).prefetch(false);
+    let builder = open_sequence(store, name).block_size(10).prefetch(false);
     let sequence = builder.create_if_missing(Definition::default()).await.unwrap();
     sequence.warm_up().await.unwrap();
     sequence
@@ -175,10 +175,10 @@ async fn s20_does_not_resume_behind_what_it_knew() {
             cluster.advance(value * step).await;
             assert_eq!(follower.poll().await, [orders()]);
             assert_eq!(sequence.can_reopen(), is_recovered, "{value}");
-            assert_eq!(Sequence::open(&store, "orders").await.is_ok(), is_recovered, "{value}");
+            assert_eq!(open_sequence(&store, "orders").await.is_ok(), is_recovered, "{value}");
         }
         assert!(is_stopped(&sequence), "S5: the old generator stays stopped");
-        let reopened = Sequence::open(&store, "orders").await.unwrap();
+        let reopened = open_sequence(&store, "orders").await.unwrap();
         assert_eq!(take(&reopened, 1).await, [22 * step]);
     }
 }

@@ -5,7 +5,7 @@ mod urls;
 
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{admin, open_sequence};
 use lamport_seq::{Client, Definition, Error, Sequence, State};
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Frozen, ReadOnly, Refusing, Up};
@@ -34,7 +34,7 @@ async fn serve(databases: &Databases) -> (Client, Sequence) {
 
 /// Takes an ID in a process without heartbeats.
 async fn command(databases: &Databases) -> Result<i64, Error> {
-    Sequence::open(&databases.handle(), "invoices").await?.next_id().await
+    open_sequence(&databases.handle(), "invoices").await?.next_id().await
 }
 
 fn is_degraded(sequence: &Sequence) -> bool {

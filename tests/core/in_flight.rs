@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use lamport_seq::{Catalog, Definition, Error, Sequence, State, TryNextError};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{Catalog, Definition, Error, State, TryNextError};
 use test_support::faulty::{Fault, FaultyStore, call_at_once, opened, tens};
 use test_support::{SharedBuffer, assert_matches, take};
 use tokio::time::Instant;
@@ -218,7 +219,7 @@ async fn closing_a_generator_does_not_affect_others_on_the_handle() {
 #[test]
 fn blocking_calls_work_without_a_runtime() {
     let store = FaultyStore::new();
-    let opened = Sequence::open(&store.handle(), "s")
+    let opened = open_sequence(&store.handle(), "s")
         .block_size(3)
         .create_if_missing(Definition::default())
         .open_blocking();

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::join_all;
-use lamport_seq::recovery::{Action, Declaration, Recovery, RecoveryOptions, Transfer, declare};
+use lamport_seq::__private::recovery::{RecoveryRun, Transfer};
+use lamport_seq::__private::{open_per_key, open_sequence};
+use lamport_seq::recovery::{Action, Declaration, RecoveryOptions, declare};
 use lamport_seq::store::{
     DurableWatermark, Row, Store, StoreFuture, StoreIdentity, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{
-    Advance, Catalog, Definition, Error, PerKeySequence, Sequence, SequenceName, StopCause,
-    StoreHandle,
-};
+use lamport_seq::{Advance, Catalog, Definition, Error, SequenceName, StopCause, StoreHandle};
 use test_support::faulty::orders;
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor, assert_contains};
@@ -129,7 +128,7 @@ impl Cluster {
 
     /// Takes an ID as a new process.
     async fn next_id(&self, options: &WatermarkOptions) -> Result<i64, Error> {
-        Sequence::open(&self.handle(options), orders()).await?.next_id().await
+        open_sequence(&self.handle(options), orders()).await?.next_id().await
     }
 
     async fn move_to(&self, target: &Self, options: &WatermarkOptions) -> Result<(), Error> {
@@ -184,7 +183,7 @@ fn assert_dropped<T: std::fmt::Debug>(result: Result<T, Error>) {
 async fn s27_a_drop_holds_after_a_restore_until_a_revival() {
     for (options, instance) in [(host(), 1), (host(), 2), (independent(), 1), (independent(), 2)] {
         let cluster = Cluster::in_use(&options).await;
-        let running = Sequence::open(&cluster.handle(&options), orders()).await.unwrap();
+        let running = open_sequence(&cluster.handle(&options), orders()).await.unwrap();
         let backup = cluster.back_up().await;
         cluster.catalog(&options).drop(orders()).await.unwrap();
         let cluster = cluster.restore(&backup, instance).await;
@@ -195,7 +194,7 @@ async fn s27_a_drop_holds_after_a_restore_until_a_revival() {
         // Those clients have published the drop.
         assert_dropped(cluster.next_id(&nowhere()).await);
 
-        let mut recovery = Recovery::new(&cluster.catalog(&options), unhurried().complete(true));
+        let mut recovery = RecoveryRun::new(&cluster.catalog(&options), unhurried().complete(true));
         recovery.execute().await.unwrap();
         assert_eq!(recovery.plans().next().unwrap().1.unwrap().action, Action::Drop);
         assert!(cluster.row().await.retired);
@@ -221,7 +220,7 @@ async fn s27_a_host_keeps_a_drop_that_it_has_only_seen() {
 async fn s27_a_lost_drop_stops_the_keys_of_a_running_client() {
     let (cluster, options) = (Cluster::new("old", 1), independent());
     cluster.catalog(&options).create_per_key(orders(), Definition::default()).await.unwrap();
-    let running = PerKeySequence::open(&cluster.handle(&options), orders()).await.unwrap();
+    let running = open_per_key(&cluster.handle(&options), orders()).await.unwrap();
     running.next_id("acme").await.unwrap();
     let backup = cluster.back_up().await;
     cluster.catalog(&options).drop(orders()).await.unwrap();
@@ -256,7 +255,7 @@ async fn s27_a_move_holds_after_a_restore_whatever_the_target_shares() {
             let source = source.restore(&backup, restored).await;
             assert_dropped(source.next_id(&options).await);
 
-            let recover = |recovery| Recovery::new(&source.catalog(&options), recovery);
+            let recover = |recovery| RecoveryRun::new(&source.catalog(&options), recovery);
             recover(unhurried().complete(true)).execute().await.unwrap();
             let refused = recover(unhurried().complete(true).revive(true)).execute().await;
             assert_contains!(refused.unwrap_err().to_string(), "was moved");
@@ -355,7 +354,7 @@ async fn the_creation_record_of_a_key_does_not_hide_a_sequence_created_during_a_
     // used. The name sorts before `users`, so the move examines it first.
     let key: SequenceName = "tickets:acme".parse().unwrap();
     source.catalog(&options).create_per_key("tickets", Definition::default()).await.unwrap();
-    let tickets = PerKeySequence::open(&source.handle(&options), "tickets").await.unwrap();
+    let tickets = open_per_key(&source.handle(&options), "tickets").await.unwrap();
     tickets.next_id("acme").await.unwrap();
     source.rows.write_birth(&key, Uuid::from_u128(7), None, deadline()).await.unwrap();
 

@@ -24,12 +24,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceBuilder, StoreHandle};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{Advance, Catalog, Definition, Error, SequenceBuilder, StoreHandle};
 use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
 use test_support::{assert_distinct, assert_matches, take};
 
 fn open(handle: &StoreHandle, block: u64) -> SequenceBuilder {
-    Sequence::open(handle, orders()).block_size(block).create_if_missing(Definition::default())
+    open_sequence(handle, orders()).block_size(block).create_if_missing(Definition::default())
 }
 
 /// matrixone#25887: mixing inclusive and exclusive bounds issues unreserved IDs.
@@ -88,7 +89,7 @@ async fn a_descending_sequence_resumes_below_its_lost_block() {
     let store = FaultyStore::new();
     let descending = Definition::builder().increment_by(-1).build().unwrap();
     let open =
-        || Sequence::open(&store.handle(), orders()).block_size(2000).create_if_missing(descending);
+        || open_sequence(&store.handle(), orders()).block_size(2000).create_if_missing(descending);
     assert_eq!(take(&open().await.unwrap(), 2).await, [-1, -2]);
     assert_eq!(open().await.unwrap().next_id().await.unwrap(), -2001);
 }

@@ -2,8 +2,9 @@
 //!
 //! Run these alone: `cargo test --test core -- --ignored --test-threads=1 memory::`.
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Catalog, Definition, Lease, Sequence, StoreHandle};
+use lamport_seq::{Catalog, Definition, Lease, StoreHandle};
 
 const SEQUENCES: usize = 100_000;
 
@@ -29,7 +30,7 @@ async fn a_hundred_thousand_open_sequences_take_less_than_a_kibibyte_each() {
     let before = resident();
     let mut open = Vec::with_capacity(SEQUENCES);
     for number in 0..SEQUENCES {
-        open.push(Sequence::open(&store, name(number)).await.unwrap());
+        open.push(open_sequence(&store, name(number)).await.unwrap());
     }
     let each = (resident() - before) / SEQUENCES;
     println!("{each} bytes for an idle sequence");

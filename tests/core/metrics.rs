@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::{Definition, Sequence};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
 use test_support::faulty::{Fault, FaultyStore, tens};
@@ -63,7 +64,7 @@ fn s15_an_id_awaiting_its_caller_is_not_counted_as_burned() {
     let store = FaultyStore::new();
     let strict = Definition::builder().strict(true).build().unwrap();
     let reported = collect_metrics(async || {
-        let orders = Sequence::open(&store.handle(), "orders").create_if_missing(strict);
+        let orders = open_sequence(&store.handle(), "orders").create_if_missing(strict);
         use_up_thirteen(orders.await.unwrap()).await;
     });
     assert_eq!(reported["lamport_seq_ids_total"], DebugValue::Counter(13));

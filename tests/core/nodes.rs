@@ -3,11 +3,13 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::store::{NodeStatus, Nodes, Silence};
+use lamport_seq::__private::{BoxFuture, Follower, open_sequence};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{NodeStatus, Nodes, Silence, Store, WatermarkStore};
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Catalog, Definition, Error, Follower, Sequence, StoreHandle};
+use lamport_seq::store::{Store, WatermarkStore};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, Definition, Error, Sequence, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::{Intercepted, Interceptor, SharedBuffer, assert_contains};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -103,14 +105,14 @@ impl Cluster {
 
     /// Reserves one ID like a command.
     async fn alloc(&self) -> i64 {
-        reserve(&Sequence::open(&self.connect(), "orders").timeout(MINUTE).await.unwrap()).await
+        reserve(&open_sequence(&self.connect(), "orders").timeout(MINUTE).await.unwrap()).await
     }
 
     /// Returns a running client that issued ID 1 a minute ago.
     async fn idle_client(&self) -> Sequence {
         let store = self.connect();
         tokio::spawn(Follower::new(&store).await.run());
-        let sequence = Sequence::open(&store, "orders").timeout(MINUTE).await.unwrap();
+        let sequence = open_sequence(&store, "orders").timeout(MINUTE).await.unwrap();
         assert_eq!(reserve(&sequence).await, 1);
         sleep(MINUTE).await;
         sequence
@@ -257,7 +259,7 @@ async fn s24_silent_nodes_that_may_be_running_cause_a_refusal_and_no_skip() {
         let client = cluster.idle_client().await;
         cluster.silence(2, silence).await;
 
-        let command = Sequence::open(&cluster.connect(), "orders").timeout(MINUTE).await;
+        let command = open_sequence(&cluster.connect(), "orders").timeout(MINUTE).await;
         for error in [command.unwrap_err(), refusal(&client).await] {
             assert_contains!(format!("{error:?}"), "cannot reach db0:9042, db1:9042");
             let hint = error.hint().unwrap();

@@ -1,6 +1,7 @@
 //! Lamport's rule for a received timestamp: S14.
 
-use lamport_seq::{Definition, Sequence};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::Definition;
 use test_support::faulty::{FaultyStore, opened, stored, tens};
 
 #[tokio::test(start_paused = true)]
@@ -20,12 +21,11 @@ async fn s14_ids_after_an_observation_lie_beyond_it() {
 async fn s14_ids_stay_aligned_after_an_observation() {
     let store = FaultyStore::new();
     let sevens = Definition::builder().start_value(3).increment_by(7).build().unwrap();
-    let sequence = Sequence::open(&store.handle(), "s").create_if_missing(sevens).await.unwrap();
+    let sequence = open_sequence(&store.handle(), "s").create_if_missing(sevens).await.unwrap();
     sequence.observe(20).unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 24);
     let descending = Definition::builder().increment_by(-5).build().unwrap();
-    let sequence =
-        Sequence::open(&store.handle(), "f").create_if_missing(descending).await.unwrap();
+    let sequence = open_sequence(&store.handle(), "f").create_if_missing(descending).await.unwrap();
     sequence.observe(-20).unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), -21);
 }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::simulation::Entropy;
 use lamport_seq::store::{Row, WriteTimes};
-use lamport_seq::testing::Entropy;
 use lamport_seq::{Catalog, Error, LamportTimestamp, StopCause};
 use test_support::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
 use test_support::{assert_distinct, assert_matches, stop_cause, take};

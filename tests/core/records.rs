@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::{Record, RecordKind};
-use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{
     Advance, Catalog, Definition, Error, Explained, IdStatus, LamportTimestamp, Sequence,
     StoreHandle,
 };
+use lamport_seq_simulate::Chance;
 use test_support::SharedBuffer;
 use test_support::faulty::{Fault, FaultyStore, Recorded, orders, tens};
 use tokio::time::Instant;
@@ -131,7 +132,7 @@ async fn duplicates_are_reported_with_both_clients() {
 async fn a_strict_sequence_has_one_record_a_second() {
     let (store, handle) = recording();
     let definition = Definition::builder().strict(true).build().unwrap();
-    let open = async || Sequence::open(&handle, "orders").create_if_missing(definition).await;
+    let open = async || open_sequence(&handle, "orders").create_if_missing(definition).await;
     let (one, two) = (open().await.unwrap(), open().await.unwrap());
     let began = Instant::now();
     while began.elapsed() < Duration::from_secs(5) {
@@ -190,7 +191,7 @@ struct Client {
 
 impl Client {
     async fn open(handle: &StoreHandle, tag: u8, rng: &Chance) -> Self {
-        let sequence = Sequence::open(handle, "orders").block_size(rng.number(1..=40));
+        let sequence = open_sequence(handle, "orders").block_size(rng.number(1..=40));
         let sequence = sequence.tag([tag; 6]).prefetch(rng.happens(500)).await.unwrap();
         Self { tag, sequence }
     }

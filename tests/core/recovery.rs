@@ -3,17 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::{ColumnType, ScannedColumn};
-use lamport_seq::recovery::{
-    Action, Concern, Input, Plan, Recovery, RecoveryOptions, SavedSequence, Source,
-};
+use lamport_seq::__private::recovery::{Concern, Input, Plan, RecoveryRun};
+use lamport_seq::__private::{CatalogExt as _, ColumnType, ScannedColumn, open_sequence};
+use lamport_seq::recovery::{Action, RecoveryOptions, SavedSequence, Source};
 use lamport_seq::store::{
     DurableWatermark, RecordKind, Row, StoreError, StoreErrorKind, WatermarkOptions,
     WatermarkStore as _,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Catalog, Definition, Error, LamportTimestamp, Sequence, SequenceName, StoreHandle,
+    Advance, Catalog, Definition, Error, LamportTimestamp, SequenceName, StoreHandle,
 };
 use test_support::faulty::{Fault, FaultyStore, Recorded, orders, stored, tens};
 use tokio::time::{Instant, sleep, timeout};
@@ -60,7 +59,7 @@ impl Fixture {
     /// Reserves a block as a new client and returns its first ID.
     async fn next_id(&self) -> Result<i64, Error> {
         let handle = self.handle();
-        let id = Sequence::open(&handle, "orders").await?.reserve(10).await?.first();
+        let id = open_sequence(&handle, "orders").await?.reserve(10).await?.first();
         handle.flush_records(TIMEOUT).await;
         Ok(id)
     }
@@ -301,12 +300,12 @@ async fn whole_recovery_protects_a_sequence_that_has_no_evidence() {
         catalog.create(name, Definition::default()).await.unwrap();
     }
     let mut recovery =
-        Recovery::new(&catalog, options().observed(Source::Operator, 500)).only([orders()]);
+        RecoveryRun::new(&catalog, options().observed(Source::Operator, 500)).only([orders()]);
     // Spawning shows that the future can move between threads.
     let run = tokio::spawn(async move { recovery.execute().await.map(|()| recovery) });
     let recovery = run.await.unwrap().unwrap();
     assert!(recovery.plans().all(|(_, plan)| plan.unwrap().action == Action::Advance));
-    let refunds = Sequence::open(&handle(), "refunds").await.unwrap();
+    let refunds = open_sequence(&handle(), "refunds").await.unwrap();
     assert_eq!(refunds.next_id().await.unwrap(), 1_000_000_001);
 }
 
@@ -327,7 +326,7 @@ impl Input for IntColumn {
 /// Plans to start the sequence `orders` for a table. It has no row, so 90 days of records are read.
 async fn plan_for_table(store: &FaultyStore, options: RecoveryOptions) -> Plan {
     let catalog = Catalog::new(&store.handle());
-    let mut recovery = Recovery::with_input(&catalog, options, IntColumn).only([orders()]);
+    let mut recovery = RecoveryRun::with_input(&catalog, options, IntColumn).only([orders()]);
     recovery.plan().await.unwrap();
     recovery.plans().next().unwrap().1.unwrap().clone()
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::{Definition, Sequence, SequenceBuilder, TryNextError};
 use test_support::faulty::{FaultyStore, call_at_once};
 use tokio::time::{Instant, sleep};
@@ -9,7 +10,7 @@ use tokio::time::{Instant, sleep};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn open(store: &FaultyStore) -> SequenceBuilder {
-    Sequence::open(&store.handle(), "orders").create_if_missing(Definition::default())
+    open_sequence(&store.handle(), "orders").create_if_missing(Definition::default())
 }
 
 /// Takes `per_second` IDs a second, and returns how many calls found none in memory.
@@ -177,7 +178,7 @@ async fn ten_thousand_waiting_tasks_cause_one_reservation() {
 async fn near_the_end_blocks_are_small() {
     let store = FaultyStore::new();
     let few = Definition::builder().max_value(100_000).build().unwrap();
-    let sequence = Sequence::open(&store.handle(), "few").create_if_missing(few).await.unwrap();
+    let sequence = open_sequence(&store.handle(), "few").create_if_missing(few).await.unwrap();
     take(&sequence, 1000, 50 * SECOND).await;
     let statistics = sequence.statistics();
     assert!(statistics.buffered + statistics.burned < 200, "{statistics:?}");
@@ -210,7 +211,7 @@ async fn a_blocking_call_inside_a_runtime_gets_its_ids() {
 async fn a_sequence_is_not_exhausted_while_its_last_ids_are_in_flight() {
     let store = FaultyStore::new();
     let few = Definition::builder().max_value(10).build().unwrap();
-    let sequence = Sequence::open(&store.handle(), "few").create_if_missing(few).await.unwrap();
+    let sequence = open_sequence(&store.handle(), "few").create_if_missing(few).await.unwrap();
     // The write is applied, but the confirming read keeps failing.
     store.fail_reads(true);
     for _ in 0..10 {
@@ -229,7 +230,7 @@ async fn a_sequence_is_not_exhausted_while_its_last_ids_are_in_flight() {
 async fn s12_canceled_calls_do_not_exhaust_the_sequence() {
     let store = FaultyStore::new();
     let int = Definition::builder().int().build().unwrap();
-    let sequence = Sequence::open(&store.handle(), "int").create_if_missing(int).await.unwrap();
+    let sequence = open_sequence(&store.handle(), "int").create_if_missing(int).await.unwrap();
     store.delay_swaps(10);
     for _ in 0..200 {
         let call = sequence.next_ids(20_000_000);

@@ -3,15 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{CatalogExt as _, admin, open_per_key, open_sequence};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{
     Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{
-    Advance, Catalog, Definition, PerKeySequence, Sequence, SequenceName, StoreHandle,
-};
+use lamport_seq::{Advance, Catalog, Definition, SequenceName, StoreHandle};
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::{Instant, sleep};
@@ -46,7 +44,7 @@ async fn s30_client_that_may_not_create_sequences_repairs_a_lost_one() {
     databases.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
     let emptied = databases.handle_to(Intercepted(Unprivileged(MemoryStore::new())));
     for (store, id) in [(databases.handle(), 1), (emptied.clone(), 2)] {
-        let tickets = PerKeySequence::open(&store, "tickets").await.unwrap();
+        let tickets = open_per_key(&store, "tickets").await.unwrap();
         assert_eq!(tickets.next_id("acme").await.unwrap(), id);
     }
     admin::reconcile(&Catalog::new(&emptied), &mut |_| ()).await.unwrap();
@@ -83,7 +81,7 @@ async fn s30_clone_that_overtakes_every_repair_causes_no_stop() {
     let databases = Databases::start().await;
     databases.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
     let allocate = async |store| {
-        let tickets = PerKeySequence::open(&store, "tickets").await.unwrap();
+        let tickets = open_per_key(&store, "tickets").await.unwrap();
         let mut ids = Vec::new();
         for _ in 0..100 {
             ids.push(tickets.next_id("acme").await.unwrap());
@@ -103,7 +101,7 @@ async fn s30_repair_does_not_overtake_a_claim() {
     databases.catalog().create("orders", Definition::default()).await.unwrap();
     let open = async |seconds| {
         let store = Slow(memory.clone(), Duration::from_secs(seconds));
-        Sequence::open(&databases.handle_to(Intercepted(store)), "orders").await.unwrap()
+        open_sequence(&databases.handle_to(Intercepted(store)), "orders").await.unwrap()
     };
     let (orders, name) = (open(0).await, SequenceName::new("orders").unwrap());
     let backup = memory.read(&name, Instant::now() + Duration::from_secs(1)).await.unwrap();
@@ -147,7 +145,7 @@ async fn s30_watermark_that_is_published_during_a_repair_does_not_allow_it() {
     let quick = StoreHandle::new(Intercepted(Slow(memory.clone(), Duration::ZERO)));
     let slow = StoreHandle::new(Intercepted(SlowCreationRecords(memory.clone())));
     let open = async |store: &StoreHandle| {
-        Sequence::open(&store.with_watermarks(options()), "orders").await
+        open_sequence(&store.with_watermarks(options()), "orders").await
     };
     open(&quick).await.unwrap().reserve(1).await.unwrap();
 
@@ -178,12 +176,12 @@ async fn s27_drop_that_was_read_before_a_revival_causes_no_stop() {
     databases.catalog().drop("orders").await.unwrap();
     let emptied = MemoryStore::new();
     let [client, operator] = [(); 2].map(|()| databases.handle_to(emptied.clone()));
-    let refusal = Sequence::open(&client, "orders").await.unwrap_err();
+    let refusal = open_sequence(&client, "orders").await.unwrap_err();
     test_support::assert_contains!(refusal.to_string(), "it was dropped");
 
     let revival = Advance::above(10).recreate(Definition::default());
     Catalog::new(&operator).advance("orders", revival).await.unwrap();
-    let orders = Sequence::open(&client, "orders").await.unwrap();
+    let orders = open_sequence(&client, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 11);
 }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::{StoreHandleExt as _, open_per_key, open_sequence};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::{Catalog, Definition, PerKeySequence, Sequence, StoreHandle};
+use lamport_seq::{Catalog, Definition, StoreHandle};
 use test_support::outage::{Databases, Link};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -41,8 +42,8 @@ async fn cost<T>(databases: &Databases, operation: impl Future<Output = T>) -> (
 async fn costs(declaration: Declaration) -> [(u128, [u32; 2]); 3] {
     let databases = distant_databases(declaration).await;
     let store = connect(&databases, declaration);
-    let strict = Sequence::open(&store, "strict").await.unwrap();
-    let keys = PerKeySequence::open(&store, "keys").await.unwrap();
+    let strict = open_sequence(&store, "strict").await.unwrap();
+    let keys = open_per_key(&store, "keys").await.unwrap();
     keys.next_id("cached").await.unwrap();
     strict.next_id().await.unwrap();
     // Background writes end, and the declaration is read again, as by a heartbeat.
@@ -76,7 +77,7 @@ async fn a_new_process_reads_little_before_its_first_range() {
     for declaration in [Declaration::Independent, Declaration::Off, SKIP] {
         let databases = distant_databases(declaration).await;
         let first_range = async || {
-            let sequence = Sequence::open(&connect(&databases, declaration), "strict").await;
+            let sequence = open_sequence(&connect(&databases, declaration), "strict").await;
             sequence.unwrap().reserve(1000).await.unwrap()
         };
         // The store's first client also registers its scope and its server.
@@ -92,7 +93,7 @@ async fn s29_clients_that_share_a_key_read_its_watermark_instead_of_conflicting(
     let databases = distant_databases(Declaration::Independent).await;
     let mut clients = Vec::new();
     for _ in 0..2 {
-        clients.push(PerKeySequence::open(&databases.handle(), "keys").await.unwrap());
+        clients.push(open_per_key(&databases.handle(), "keys").await.unwrap());
     }
     for number in 1..=20 {
         assert_eq!(clients[number % 2].next_id("acme").await.unwrap().try_into(), Ok(number));
@@ -107,7 +108,7 @@ async fn s29_a_claim_finds_a_decision_that_only_the_independent_store_has() {
     for kind in ["drops", "margins"] {
         let databases = distant_databases(Declaration::Independent).await;
         let store = databases.handle();
-        let strict = Sequence::open(&store, "strict").await.unwrap();
+        let strict = open_sequence(&store, "strict").await.unwrap();
         assert_eq!(strict.next_id().await.unwrap(), 1);
 
         let deadline = Instant::now() + Duration::from_secs(10);

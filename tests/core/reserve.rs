@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::{Notice, Notices as _};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
@@ -21,7 +22,7 @@ async fn client(databases: &Databases) -> Client {
 
 fn open(store: &StoreHandle, max: i64) -> SequenceBuilder {
     let definition = Definition::builder().max_value(max).build().unwrap();
-    Sequence::open(store, "orders").create_if_missing(definition).ahead(HOUR)
+    open_sequence(store, "orders").create_if_missing(definition).ahead(HOUR)
 }
 
 fn memory() -> StoreHandle {

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _, admin};
 use lamport_seq::store::{
     DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkOptions, WatermarkStore,

@@ -1,6 +1,7 @@
 //! Checks that simulations are deterministic and exercise every kind of fault.
 
-use lamport_seq::testing::simulation::{keys, rollbacks, run};
+use lamport_seq_simulate::sequences::run;
+use lamport_seq_simulate::{keys, rollbacks};
 
 /// Runs each scenario with debug assertions, which the optimized tests lack.
 #[test]

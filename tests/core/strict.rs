@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::{Row, Store as _};
 use lamport_seq::{Definition, Error, Sequence, SequenceBuilder, StoreHandle, TryNextError};
 use test_support::assert_matches;
@@ -11,7 +12,7 @@ use uuid::Uuid;
 
 fn strict(handle: &StoreHandle) -> SequenceBuilder {
     let definition = Definition::builder().strict(true).build().unwrap();
-    Sequence::open(handle, "orders").create_if_missing(definition)
+    open_sequence(handle, "orders").create_if_missing(definition)
 }
 
 /// Requests an ID after `at` milliseconds, and cancels the call `timeout` milliseconds later.

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, declare};
+use lamport_seq::__private::recovery::RecoveryRun;
+use lamport_seq::recovery::{Declaration, RecoveryOptions, declare};
 use lamport_seq::store::Store as _;
-use lamport_seq::testing::SimulatedClock;
 use lamport_seq::{Advance, Catalog, Client, Definition, Lease, Sequence, State, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::faulty::orders;
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Up};
@@ -189,7 +190,7 @@ async fn s20_a_recovered_sequence_is_reopened_after_a_panic() {
 
     site.store.panic_in(Call::Entropy);
     let options = RecoveryOptions::default().complete(true).wait(Duration::ZERO);
-    Recovery::new(&Catalog::new(&handle(&site.store)), options).execute().await.unwrap();
+    RecoveryRun::new(&Catalog::new(&handle(&site.store)), options).execute().await.unwrap();
     sleep(SETTLING_TIME).await;
     assert_degraded(&other, "`sequence reopening` panicked");
 

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, declare};
+use lamport_seq::__private::recovery::RecoveryRun;
+use lamport_seq::__private::{open_per_key, open_sequence};
+use lamport_seq::recovery::{Declaration, RecoveryOptions, declare};
 use lamport_seq::store::{
     Row, Store, StoreFuture, StoreIdentity, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{
-    Catalog, Definition, Error, PerKeySequence, Sequence, SequenceName, StoreHandle,
-};
+use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor};
 use tokio::time::Instant;
@@ -80,11 +80,11 @@ impl Site {
     }
 
     async fn alloc(&self, scope: &str) -> Result<i64, Error> {
-        Ok(Sequence::open(&self.connect(scope), "orders").await?.reserve(1).await?.first())
+        Ok(open_sequence(&self.connect(scope), "orders").await?.reserve(1).await?.first())
     }
 
     async fn alloc_key(&self, scope: &str, key: u32) -> Result<i64, Error> {
-        PerKeySequence::open(&self.connect(scope), "tickets").await?.next_id(&key.to_string()).await
+        open_per_key(&self.connect(scope), "tickets").await?.next_id(&key.to_string()).await
     }
 
     async fn rows(&self) -> BTreeMap<SequenceName, Row> {
@@ -102,7 +102,7 @@ impl Site {
 
     async fn recover(&self) {
         let options = RecoveryOptions::default().complete(true);
-        Recovery::new(&self.catalog(NAMED), options).execute().await.unwrap();
+        RecoveryRun::new(&self.catalog(NAMED), options).execute().await.unwrap();
     }
 }
 

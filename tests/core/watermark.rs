@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::Row;
-use lamport_seq::{
-    Catalog, Definition, Error, LamportTimestamp, Sequence, State, StopCause, TryNextError,
-};
+use lamport_seq::{Catalog, Definition, Error, LamportTimestamp, State, StopCause, TryNextError};
 use test_support::faulty::{FaultyStore, opened, orders, stored, tens};
 use test_support::{assert_matches, stop_cause};
 use uuid::Uuid;
@@ -50,7 +49,7 @@ async fn s10_another_definition_is_a_stop_and_a_wider_one_is_not() {
     let store = FaultyStore::new();
     let narrow = Definition::builder().max_value(15).build().unwrap();
     let handle = store.handle();
-    let open = || Sequence::open(&handle, "orders").block_size(10);
+    let open = || open_sequence(&handle, "orders").block_size(10);
     let sequence = open().create_if_missing(narrow).await.unwrap();
     sequence.next_ids(15).await.unwrap();
     assert!(sequence.next_id().await.unwrap_err().is_exhausted());

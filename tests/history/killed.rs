@@ -3,8 +3,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
-use lamport_seq::history::event::{Event, Process};
-use lamport_seq::history::{Options, Recorder, Source, check};
+use lamport_seq::__private::history::event::{Event, Process};
+use lamport_seq::__private::history::{Options, Recorder, Source, check};
 use lamport_seq::{Definition, LamportTimestamp};
 use uuid::Uuid;
 

@@ -9,9 +9,11 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::history::event::{
+    End, Event, Give, How, Open, Process, Reserve, Shape,
+};
+use lamport_seq::__private::history::{Options, Property, Report, Source, check};
 use lamport_seq::Definition;
-use lamport_seq::history::event::{End, Event, Give, How, Open, Process, Reserve, Shape};
-use lamport_seq::history::{Options, Property, Report, Source, check};
 use uuid::Uuid;
 
 const GENERATORS: u32 = 8;

@@ -3,8 +3,10 @@
 //! Small random histories are serialized and checked in full, and both verdicts must agree.
 
 use fastrand::Rng;
-use lamport_seq::history::event::{End, Event, Give, How, Open, Process, Reserve, Shape};
-use lamport_seq::history::{Options, Property, Source, check};
+use lamport_seq::__private::history::event::{
+    End, Event, Give, How, Open, Process, Reserve, Shape,
+};
+use lamport_seq::__private::history::{Options, Property, Source, check};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use uuid::Uuid;
 

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lamport_seq::history::event::Process;
-use lamport_seq::history::{Fault, Options, Property, Recorder, Report, Source, check};
+use lamport_seq::__private::history::event::Process;
+use lamport_seq::__private::history::{Fault, Options, Property, Recorder, Report, Source, check};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::simulation::Entropy;
 use lamport_seq::store::{Row, Store};
-use lamport_seq::testing::{Entropy, MemoryStore};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Advance, Catalog, Definition, Error, IdRange, Sequence, StoreHandle};
 use test_support::faulty::orders;
 use test_support::{SharedBuffer, take};
@@ -25,7 +27,7 @@ fn checked(history: String) -> Report {
 }
 
 async fn open(handle: &StoreHandle, recorder: &Recorder) -> Result<Sequence, Error> {
-    Sequence::open(handle, "orders")
+    open_sequence(handle, "orders")
         .block_size(10)
         .create_if_missing(Definition::default())
         .record(recorder)
@@ -139,7 +141,7 @@ async fn s10_generator_records_widened_bounds() {
     let (buffer, store) = (SharedBuffer::default(), MemoryStore::new());
     let (recorder, handle) = (recorder(&buffer), StoreHandle::new(store.clone()));
     let small = Definition::builder().max_value(10).build().unwrap();
-    let orders = Sequence::open(&handle, "orders").create_if_missing(small).record(&recorder);
+    let orders = open_sequence(&handle, "orders").create_if_missing(small).record(&recorder);
     let orders = orders.await.unwrap();
     orders.next_ids(10).await.unwrap();
     Catalog::new(&StoreHandle::new(store)).alter("orders", None, Some(20)).await.unwrap();
@@ -168,7 +170,7 @@ async fn recording_is_deterministic() {
     let run = async || {
         let (buffer, handle) = (SharedBuffer::default(), StoreHandle::new(MemoryStore::new()));
         let recorder = recorder(&buffer);
-        let sequence = Sequence::open(&handle, "orders")
+        let sequence = open_sequence(&handle, "orders")
             .block_size(3)
             .create_if_missing(Definition::default())
             .entropy(Arc::new(Counter(AtomicU64::new(1))))

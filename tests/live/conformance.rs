@@ -3,8 +3,8 @@
 use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt;
+use lamport_seq::__private::conformance::{CLAUSES, LEASE_CLAUSES};
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::testing::conformance::{CLAUSES, LEASE_CLAUSES};
 use test_support::replicas;
 
 use crate::support::Keyspace;

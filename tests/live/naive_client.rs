@@ -5,7 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::history::{How, Incarnation, Options, Property, Recorder, Report, Source, check};
+use lamport_seq::__private::history::{
+    How, Incarnation, Options, Property, Recorder, Report, Source, check,
+};
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::statement::prepared::PreparedStatement;
 use lamport_seq::store::cql::scylla::statement::{Consistency, SerialConsistency};

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::Row;
 use lamport_seq::{Catalog, State, StoreHandle};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanSummary, scan};
 use lamport_seq::store::StoreError;
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanSummary, scan};
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use scylla_proxy::{Condition, ResponseRule};

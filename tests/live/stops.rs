@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::WatermarkStore;
-use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
+use lamport_seq::{Advance, Catalog, Definition, Error, StopCause, TryNextError};
 use test_support::{Fault, assert_matches, replicas, replication};
 use tokio::time::{Instant, sleep};
 
@@ -225,7 +226,7 @@ async fn live_s10_row_without_its_definition_keeps_its_direction() {
     let descending = Definition::builder().increment_by(-1).build().unwrap();
     let reserve = async || {
         let open =
-            Sequence::open(&keyspace.connect().await, "partial").create_if_missing(descending);
+            open_sequence(&keyspace.connect().await, "partial").create_if_missing(descending);
         open.await.unwrap().reserve(10).await.unwrap().first()
     };
     assert_eq!(reserve().await, -1);
@@ -241,6 +242,6 @@ async fn live_s10_row_without_its_definition_keeps_its_direction() {
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_an_unknown_sequence_is_not_found() {
     let keyspace = Keyspace::shared().await;
-    let error = Sequence::open(&keyspace.connect().await, "nobody").await.unwrap_err();
+    let error = open_sequence(&keyspace.connect().await, "nobody").await.unwrap_err();
     assert_matches!(error, Error::NotFound { .. });
 }

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::{CqlOptions, CqlStore, Replication, Schema};
-use lamport_seq::{Definition, Sequence, SequenceBuilder, SequenceName, StoreHandle};
+use lamport_seq::{Definition, SequenceBuilder, SequenceName, StoreHandle};
 use test_support::{node_addresses, replicas, should_drop_keyspaces};
 use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, MutexGuard};
@@ -152,7 +153,7 @@ fn shared_name() -> String {
 
 /// Opens or creates a sequence with a block size of ten.
 pub(crate) fn blocks_of_ten(store: &StoreHandle, name: &str) -> SequenceBuilder {
-    Sequence::open(store, SequenceName::new(name).unwrap())
+    open_sequence(store, SequenceName::new(name).unwrap())
         .block_size(10)
         .prefetch(false)
         .timeout(Duration::from_secs(20))

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::store::{Ticket, WaitingList as _};
+use lamport_seq::__private::store::{Ticket, WaitingList as _};
 use tokio::time::Instant;
 
 use crate::support::{Keyspace, blocks_of_ten};

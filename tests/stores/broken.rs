@@ -4,10 +4,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
+use lamport_seq::__private::conformance;
 use lamport_seq::store::{
     Change, Listed, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
 };
-use lamport_seq::testing::{MemoryStore, conformance};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Definition, LamportTimestamp, SequenceName};
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::sync::watch;

@@ -1,8 +1,9 @@
 //! Checks that each lease conformance case detects a deliberately broken store.
 
+use lamport_seq::__private::conformance;
 use lamport_seq::SequenceName;
 use lamport_seq::store::{LeaseChange, LeaseRow, ListedLease, Store, Swapped};
-use lamport_seq::testing::{MemoryStore, conformance};
+use lamport_seq::testing::MemoryStore;
 use test_support::{Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;

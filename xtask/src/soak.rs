@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, bail};
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 
 use self::client_kind::ClientKind;
 use self::clients::{Clients, ExitCounts, Work};

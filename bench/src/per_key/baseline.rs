@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::boxed;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::errors::ExecutionError;

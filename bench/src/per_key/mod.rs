@@ -6,6 +6,7 @@ mod results;
 
 use std::sync::Arc;
 
+use lamport_seq::__private::open_per_key;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle};
 use uuid::Uuid;
@@ -109,7 +110,7 @@ impl KeyPlan {
     async fn open(&self, store: &StoreHandle, name: &str) -> Result<PerKeySequence, Error> {
         // Leave room for the keys that rounding adds, so that warm keys are never evicted.
         let keys = usize::try_from(self.warm_keys.saturating_add(Plan::CALLERS));
-        let open = PerKeySequence::open(store, name).cache_size(keys.unwrap_or(usize::MAX));
+        let open = open_per_key(store, name).cache_size(keys.unwrap_or(usize::MAX));
         Ok(open.timeout(self.plan.timeout).await?)
     }
 

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::{boxed, lock};
 use lamport_seq::Error;
 use lamport_seq::store::cql::CqlStore;

@@ -2,6 +2,7 @@
 
 use std::hint::black_box;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::{Definition, Error, IdRange, LocalSequence, Sequence, StoreHandle};
 
 use super::{Naive, Reservations, Trial};
@@ -34,7 +35,7 @@ impl Source {
     pub(crate) async fn open(trial: &Trial, store: &StoreHandle) -> Result<Self, Error> {
         // Use a separate handle, so that clients share no more state than separate processes do.
         let store = store.fresh();
-        let mut builder = Sequence::open(&store, trial.sequence.as_str()).timeout(trial.timeout);
+        let mut builder = open_sequence(&store, trial.sequence.as_str()).timeout(trial.timeout);
 
         // A strict sequence has no blocks, so these options apply only to the other modes.
         let has_blocks = trial.mode != Mode::Strict;

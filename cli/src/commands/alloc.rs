@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::__private::{Declaration, admin, wait_for_room};
+use lamport_seq::__private::{StoreHandleExt as _, admin, wait_for_room};
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 

@@ -9,8 +9,9 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use lamport_seq::__private::admin;
+use lamport_seq::__private::recovery::{Concern, Input as _, RecoveryRun};
 use lamport_seq::__private::text::atomic_write;
-use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
+use lamport_seq::recovery::{Action, RecoveryOptions};
 use lamport_seq::store::StoreErrorKind;
 use lamport_seq::{SequenceInfo, SequenceName};
 use serde_json::json;
@@ -94,7 +95,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     // Disregard the watermarks of an unrelated store with the same name, which would otherwise
     // block the backup.
     let options = RecoveryOptions::default().own_watermarks(true).omit_dropped_records();
-    let mut recovery = Recovery::with_input(&catalog, options, console);
+    let mut recovery = RecoveryRun::with_input(&catalog, options, console);
 
     // Planning a recovery compares every row with its evidence. The plan is never executed.
     let planned = connection.wait(recovery.plan());
@@ -128,7 +129,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
 }
 
 /// Fails if a source of evidence did not respond, so that an outage gets its own exit code.
-fn check_reachable(recovery: &Recovery<Console>) -> Result<(), Failure> {
+fn check_reachable(recovery: &RecoveryRun<Console>) -> Result<(), Failure> {
     let plans = recovery.plans().flat_map(|(_, plan)| plan);
     let unreadable = plans.flat_map(|plan| &plan.evidence.unreadable).chain(recovery.unlisted());
 

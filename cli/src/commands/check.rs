@@ -5,8 +5,8 @@ use std::io;
 use std::path::PathBuf;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::history::{self, HistoryError, Options, Report, Source, check};
 use lamport_seq::__private::text::visible;
-use lamport_seq::history::{self, HistoryError, Options, Report, Source, check};
 use serde_json::json;
 
 use super::Context;

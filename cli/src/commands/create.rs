@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
-use lamport_seq::__private::{SkipObstacle, Suggestion};
+use lamport_seq::__private::{SkipObstacle, StoreHandleExt as _, Suggestion};
 use lamport_seq::{Advance, Definition, Error, SequenceName};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use lamport_seq::recovery::{KeyAdvance, KeyChange, KeyReport, KeyValues};
+use lamport_seq::__private::recovery::{KeyAdvance, KeyChange, KeyReport, KeyValues};
 use lamport_seq::{Advance, KeyCatalog};
 use serde_json::json;
 

@@ -15,9 +15,10 @@ mod watermarks;
 use std::path::Path;
 use std::time::Duration;
 
+use lamport_seq::__private::cql::TableSchema;
 use lamport_seq::__private::settings::{Settings, Watermarks};
 use lamport_seq::__private::{Suggestion, admin};
-use lamport_seq::store::cql::{Replication, SchemaPlan, TableSchema};
+use lamport_seq::store::cql::{Replication, SchemaPlan};
 use lamport_seq::{Error, StoreHandle};
 use lamport_seq_doctor::{Finding, before_use};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! `lseq keys`
 
-use lamport_seq::__private::admin;
-use lamport_seq::recovery::KeyChange;
+use lamport_seq::__private::recovery::KeyChange;
+use lamport_seq::__private::{CatalogExt as _, admin};
 use lamport_seq::{CorruptSequence, Key, SequenceInfo, SequenceName};
 use serde_json::json;
 

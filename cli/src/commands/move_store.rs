@@ -4,10 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use lamport_seq::__private::cql::TableSchema;
+use lamport_seq::__private::recovery::{Transfer, Transferred};
 use lamport_seq::__private::settings::{self, Settings};
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
-use lamport_seq::store::cql::{CqlOptions, SchemaPlan, TableSchema};
+use lamport_seq::recovery::RecoveryOptions;
+use lamport_seq::store::cql::{CqlOptions, SchemaPlan};
 use lamport_seq::{Error, StoreHandle};
 use serde_json::json;
 

@@ -4,7 +4,7 @@ mod sequences;
 mod store;
 
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::__private::{admin, widening_hint};
+use lamport_seq::__private::{CatalogExt as _, admin, widening_hint};
 use lamport_seq::{Error, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 

@@ -4,11 +4,12 @@
 //! `off`, skipping ahead after a crash, or a watermark store. The [parent module](super) explains
 //! facts, drafts and levels.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::settings::{
     COMMIT_LOG, batch_commit_log, duration, has_periodic_commit_log,
 };
-use lamport_seq::__private::{Declaration, Suggestion};
-use lamport_seq::store::NodeStatus;
+use lamport_seq::__private::store::NodeStatus;
+use lamport_seq::recovery::Declaration;
 
 use super::protection::or_independent_store;
 use super::rows::active;

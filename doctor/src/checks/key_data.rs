@@ -1,8 +1,8 @@
 //! Checks the keys of a per-key sequence against their watermarks and application data.
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::recovery::{KeyChange, KeyReport};
 use lamport_seq::SequenceName;
-use lamport_seq::recovery::{KeyChange, KeyReport};
 
 use super::losses::{recover, recover_from_column, rolled_back};
 use crate::facts::{ColumnScan, Counters, KeyLoss, Losses, Unreadable};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::server::{Distribution, Product, repair_instruction};
 use lamport_seq::store::cql::CqlStore;
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 
 use super::replicas::is_attempt;

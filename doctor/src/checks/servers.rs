@@ -1,5 +1,6 @@
 //! Checks that are specific to one product: Accord, ScyllaDB and untested servers.
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::server::accord::PAXOS_OPTION;
 use lamport_seq::__private::server::{Product, Support};
 use lamport_seq::store::cql::CqlStore;

@@ -1,7 +1,8 @@
 //! The sequences that the protection `skip-ahead` will stop or refuse.
 
+use lamport_seq::__private::SkipObstacle;
 use lamport_seq::__private::server::settings::has_periodic_commit_log;
-use lamport_seq::__private::{Declaration, SkipObstacle};
+use lamport_seq::recovery::Declaration;
 
 use super::rows::active;
 use super::{CheckResult, SkipReason, cluster_if};

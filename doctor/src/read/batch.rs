@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use fastrand::Rng;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 

@@ -2,9 +2,10 @@
 
 use std::error::Error as _;
 
-use lamport_seq::recovery::{KeyAdvance, KeyValues};
+use lamport_seq::__private::CatalogExt as _;
+use lamport_seq::__private::cql::scan::{Column, ScanProgress, ScanSummary, scan, scan_keys};
+use lamport_seq::__private::recovery::{KeyAdvance, KeyValues};
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{Column, ScanProgress, ScanSummary, scan, scan_keys};
 use lamport_seq::store::{Row, Store as _, StoreError, StoreErrorKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 

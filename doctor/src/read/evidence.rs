@@ -7,10 +7,13 @@
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::{Suggestion, admin};
-use lamport_seq::recovery::{Evidence, KeyReport, Source};
+use lamport_seq::__private::cql::CqlStoreExt as _;
+use lamport_seq::__private::recovery::{Evidence, KeyReport};
+use lamport_seq::__private::store::WatermarkFailure;
+use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _, Suggestion, admin};
+use lamport_seq::recovery::Source;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
+use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkKind};
 use lamport_seq::{Catalog, Error, SequenceName, StopCause, StoreHandle};
 use tokio::time::Instant;
 use uuid::Uuid;

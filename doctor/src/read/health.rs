@@ -2,7 +2,8 @@
 
 use std::error::Error as _;
 
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::__private::{StoreHandleExt as _, admin};
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Catalog, Error, StoreHandle};
 
 use super::Options;

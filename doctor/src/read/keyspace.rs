@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::boxed;
+use lamport_seq::__private::cql::{CqlStoreExt as _, OwnedRow, missing_keyspace_hint};
 use lamport_seq::__private::server::settings::replication_factor;
 use lamport_seq::__private::server::{Distribution, Product, Server};
-use lamport_seq::__private::{boxed, missing_keyspace_hint};
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, OwnedRow, Replication};
+use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 

@@ -22,9 +22,10 @@ use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
-use lamport_seq::__private::boxed;
+use lamport_seq::__private::cql::CqlStoreExt as _;
+use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::__private::server::{Distribution, Product, Server};
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
+use lamport_seq::__private::{StoreHandleExt as _, boxed};
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkKind};
@@ -75,7 +76,6 @@ impl Options {
     }
 
     /// Reads every key, to find keys that look like spellings of one another.
-    #[doc(hidden)]
     pub fn key_spellings(mut self) -> Self {
         self.key_spellings = true;
         self

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::{Pages, boxed};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, StoreError};

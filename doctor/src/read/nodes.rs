@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use lamport_seq::__private::boxed;
 use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::cql::{CqlStoreExt as _, OwnedRow};
 use lamport_seq::__private::server::settings::COMMIT_LOG;
 use lamport_seq::__private::server::{Product, Server, Version};
 use lamport_seq::store::StoreError;
+use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, OwnedRow};
 use tokio::time::{Instant, timeout};
 
 use super::{Options, now_us, unreadable};

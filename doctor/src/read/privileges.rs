@@ -1,5 +1,6 @@
 //! Reads the privileges of the logged-in role and the permissions on `counters`.
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::server::{Distribution, Product};
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::server::Distribution;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;

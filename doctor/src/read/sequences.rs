@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lamport_seq::__private::Pages;
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::CqlTimestamp;

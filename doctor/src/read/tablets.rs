@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::deserialize::value::DeserializeValue;
 use lamport_seq::store::cql::scylla::statement::Consistency;

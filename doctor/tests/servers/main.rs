@@ -5,7 +5,7 @@ mod cassandra;
 mod scylladb;
 mod untested;
 
-use lamport_seq::StoreHandle;
+use lamport_seq::__private::connect_store;
 use lamport_seq_doctor::{Finding, Level, Options, Report};
 use test_support::mock_cql::{Cluster, bigint, now_ms};
 use uuid::Uuid;
@@ -43,7 +43,7 @@ fn cluster() -> Cluster {
 
 async fn examine<const N: usize>(cluster: Cluster<N>) -> Report {
     let running = cluster.start().await;
-    let store = StoreHandle::connect(running.url()).await.unwrap();
+    let store = connect_store(running.url()).await.unwrap();
     lamport_seq_doctor::examine(&store, Options::default()).await.unwrap()
 }
 

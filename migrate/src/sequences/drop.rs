@@ -1,6 +1,7 @@
 //! Drops sequences concurrently, because each drop may wait many seconds for a cluster's disks.
 
-use lamport_seq::__private::Declaration;
+use lamport_seq::__private::StoreHandleExt as _;
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName, StopCause, StoreHandle};
 
 use super::concurrent::run_concurrently;

@@ -7,6 +7,7 @@ mod place;
 mod stored;
 mod target;
 
+use lamport_seq::__private::StoreHandleExt as _;
 use lamport_seq::{Catalog, Error, StoreHandle};
 
 use self::concurrent::run_concurrently;

@@ -7,7 +7,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 
 use lamport_seq::__private::NarrowColumn;
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress, ScanSummary, scan};
+use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanProgress, ScanSummary, scan};
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::{SequenceName, StoreHandle};
@@ -45,7 +45,6 @@ impl Target {
     }
 
     /// Like [`verify_targets`], and also returns the warnings.
-    #[doc(hidden)]
     pub async fn verify_all(
         targets: &[Self],
         plan: &Plan,

@@ -9,7 +9,8 @@
 
 use std::time::Duration;
 
-use lamport_seq::{Sequence, SequenceName, StoreHandle};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::{check_entries, check_sharding};
 use super::propose::default_headroom;
@@ -266,7 +267,7 @@ impl Need {
         }
 
         let timeout = sequences.options.timeout;
-        let sequence = Sequence::open(&sequences.store, &planned.name).timeout(timeout);
+        let sequence = open_sequence(&sequences.store, &planned.name).timeout(timeout);
         // This generator makes a single reservation, which may exceed the usual limit on a jump.
         // Prefetching would only waste IDs.
         let sequence = sequence.max_jump(ids).prefetch(false);

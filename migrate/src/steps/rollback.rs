@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::Observation;
+use lamport_seq::__private::recovery::Observation;
+use lamport_seq::__private::{CatalogExt as _, Suggestion};
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_ranges, check_sharding};

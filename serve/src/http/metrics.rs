@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::StoreHandleExt as _;
 use lamport_seq::{SequenceInfo, SequenceName, State};
 use lamport_seq_doctor::prometheus::{gauge, metric};
 

@@ -77,15 +77,16 @@ impl Sample {
 
 #[cfg(test)]
 mod tests {
+    use lamport_seq::__private::open_sequence;
     use lamport_seq::testing::MemoryStore;
-    use lamport_seq::{Definition, Sequence, StoreHandle};
+    use lamport_seq::{Definition, StoreHandle};
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn rate_reflects_only_recent_minutes() {
         let store = StoreHandle::new(MemoryStore::new());
-        let opening = Sequence::open(&store, "orders").create_if_missing(Definition::default());
+        let opening = open_sequence(&store, "orders").create_if_missing(Definition::default());
         let sequence = opening.await.unwrap();
         let orders = Generator::Ordinary(sequence.clone());
         let rates = Rates::default();

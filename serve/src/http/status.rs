@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{StoreHandleExt as _, Suggestion};
 use lamport_seq::recovery::Declaration;
 use lamport_seq::{Error, SequenceInfo, SequenceName, State};
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::{admin, boxed};
+use lamport_seq::__private::{StoreHandleExt as _, admin, boxed};
 use lamport_seq::{Key, SequenceInfo};
 
 use super::{AllocError, ErrorKind, Ids};

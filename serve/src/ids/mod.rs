@@ -18,8 +18,8 @@ use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::{Tasks, admin, boxed, tasks_of};
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
+use lamport_seq::__private::{StoreHandleExt as _, Tasks, admin, boxed, tasks_of};
 use lamport_seq::store::StoreError;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,

@@ -7,10 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::{boxed, lock};
-use lamport_seq::{
-    Error, Follower, KeyCatalog, PerKeySequence, Sequence, SequenceName, State, StopCause,
-};
+use lamport_seq::__private::{Follower, StoreHandleExt as _, boxed, lock};
+use lamport_seq::{Error, KeyCatalog, PerKeySequence, Sequence, SequenceName, State, StopCause};
 use tokio::time::sleep;
 
 use super::{AllocError, Ids};

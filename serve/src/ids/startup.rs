@@ -3,7 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{StoreHandleExt as _, admin};
 use lamport_seq::recovery::Declaration;
 use lamport_seq::{Client, Error, SequenceName};
 use tokio::time::{sleep, timeout};

@@ -1,7 +1,8 @@
 //! Protocol-independent startup and shutdown.
 
+use lamport_seq::__private::open_sequence;
+use lamport_seq::StoreHandle;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Sequence, StoreHandle};
 use lamport_seq_serve::{Options, Server};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
@@ -27,7 +28,7 @@ async fn bind_error_names_the_address() {
     let store = StoreHandle::new(MemoryStore::new());
     let refused = Server::bind(store, options).await.err().unwrap().to_string();
     assert_eq!(refused, format!("cannot listen on {}", running.redis));
-    let orders = Sequence::open(&running.store, "orders").await.unwrap();
+    let orders = open_sequence(&running.store, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 1, "no ID should have been allocated");
     running.stop().await;
 }

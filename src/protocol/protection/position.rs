@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::Opened;
 use crate::error::{Advice, Error, Stop, StopCause};
 use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkKind, WatermarkReport};
+use crate::handle::StoreHandleExt as _;
 use crate::protocol::{Answer, IfDown, Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::Row;

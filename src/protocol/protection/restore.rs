@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::error::Suggestion;
 use crate::evidence::{Declaration, Entry, Guard, Kind, MARGIN_IDS, MIN_IDS_TO_SKIP};
-use crate::handle::{Restore, SequenceState, StoreHandle, Witness};
+use crate::handle::{Restore, SequenceState, StoreHandle, StoreHandleExt as _, Witness};
 use crate::runtime::concurrent::try_join_all;
 use crate::runtime::{Tag, boxed};
 use crate::store::pages::Pages;

@@ -29,7 +29,7 @@ use super::{Plan, apply};
 use crate::catalog::{Catalog, disk, dropping, inventory, skipping};
 use crate::error::{Error, Suggestion};
 use crate::evidence::{Entry, Era, Guard, Losses, Method, POLL_TIMEOUT, TICK, Verdict};
-use crate::handle::{Recoveries, StoreHandle};
+use crate::handle::{Recoveries, StoreHandle, StoreHandleExt as _};
 use crate::protocol::resume_recovered;
 use crate::runtime::{Entropy, Tag};
 use crate::store::{Listed, NoticeKind};

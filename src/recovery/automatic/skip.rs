@@ -11,6 +11,7 @@ use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Journal, Losses, MARGIN_IDS, MIN_IDS_TO_SKIP};
 use crate::protocol::{Followers, publish};
+use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
 use crate::runtime::{Tag, deadline};

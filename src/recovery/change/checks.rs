@@ -5,7 +5,8 @@ use crate::catalog::protection::{first_per_key, refuses_keys};
 use crate::catalog::{Catalog, inventory};
 use crate::error::{Error, Suggestion};
 use crate::evidence::{Declaration, Kind, disputed, lost_declaration, refused, wrong_store};
-use crate::recovery::{Recovery, RecoveryOptions};
+use crate::handle::StoreHandleExt as _;
+use crate::recovery::{RecoveryOptions, RecoveryRun};
 use crate::runtime::boxed;
 use crate::store::{Listed, StoreErrorKind};
 
@@ -37,7 +38,7 @@ pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
 
 #[boxed]
 pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
-    let mut recovery = Recovery::new(catalog, RecoveryOptions::default().own_watermarks(true));
+    let mut recovery = RecoveryRun::new(catalog, RecoveryOptions::default().own_watermarks(true));
     recovery.plan().await?;
 
     // These rows issue no IDs under any protection.

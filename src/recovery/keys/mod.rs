@@ -181,7 +181,6 @@ impl KeyRecovery {
 
     /// Publishes the evidence of the parent row and the watermarks of the keys that are behind, and
     /// then stops the sequence (S19).
-    #[doc(hidden)]
     pub async fn publish(&mut self, on_progress: &mut Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, .. } = self;
         apply::publish(catalog, plan).await?;

@@ -77,7 +77,6 @@ impl KeyValues {
     }
 
     /// Adds the keys of a backup. Unlike those from [`add`](Self::add), they may be outdated.
-    #[doc(hidden)]
     pub fn add_saved(&mut self, saved: &Self) -> Result<(), Error> {
         self.has_saved = true;
         let mut page = saved.table.page(None)?;
@@ -91,7 +90,6 @@ impl KeyValues {
     }
 
     /// Returns the number of distinct keys.
-    #[doc(hidden)]
     pub fn total(&self) -> u64 {
         self.total
     }

@@ -9,7 +9,7 @@ use futures_util::future::try_join;
 use tokio::time::Instant;
 
 use super::candidate::Candidate;
-use super::{Input, Proposal, Recovery, Timeouts};
+use super::{Input, Proposal, RecoveryRun, Timeouts};
 use crate::catalog::{Catalog, disk, skipping};
 use crate::error::Error;
 use crate::evidence::Kind;
@@ -17,10 +17,9 @@ use crate::recovery::apply::Ending;
 use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
 use crate::store::StoreErrorKind;
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Carries out the plans, and waits until running servers have had time to react and the
     /// changes are on disk. Fails if any plan is blocked or fails.
-    #[doc(hidden)]
     pub async fn apply(&mut self) -> Result<(), Error> {
         self.check_emptied_store()?;
 

@@ -4,6 +4,7 @@ use super::data;
 use super::input::Input;
 use crate::catalog::Catalog;
 use crate::error::Error;
+use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::{Concern, KeyRecovery, KeyValues, Plan, RecoveryOptions, Source};
 use crate::values::{Key, SequenceName};
 

@@ -3,6 +3,7 @@
 use super::Input;
 use crate::catalog::Catalog;
 use crate::error::Error;
+use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Evidence, Plan, RecoveryOptions};
 use crate::values::Definition;

@@ -8,12 +8,12 @@
 //! sequence that the run has examined.
 
 use super::candidate::Candidate;
-use super::{Input, Recovery};
+use super::{Input, RecoveryRun};
 use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Concern, Plan};
 use crate::values::SequenceName;
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Decides which sequences are in doubt, which means that they may have lost writes that no
     /// source shows. Revises all plans, so that those sequences move by the margin.
     pub(super) async fn decide(&mut self) {

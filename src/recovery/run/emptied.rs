@@ -3,11 +3,11 @@
 //! Such a store may have forgotten any number of sequences, so clients refuse to create or reserve
 //! from all of them. Only a recovery ends that, by writing the declaration again.
 
-use super::{Input, Recovery};
+use super::{Input, RecoveryRun};
 use crate::error::Error;
 use crate::evidence::{Declaration, Journal, refused};
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Finds out whether the store has lost its declaration, which proves lost writes.
     pub(super) async fn find_lost_protection(&mut self) -> Result<(), Error> {
         let lost = self.catalog.with_journal(|journal: Journal<'_>| async move {

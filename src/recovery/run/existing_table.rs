@@ -6,14 +6,13 @@
 //! moves them only if one of them shows a loss.
 
 use super::candidate::Candidate;
-use super::{Input, Recovery};
+use super::{Input, RecoveryRun};
 use crate::error::Error;
 use crate::recovery::Plan;
 use crate::recovery::options::Completeness::Unstated;
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Returns whether the run has found no loss, and each of its sequences continues a table.
-    #[doc(hidden)]
     pub fn only_continues_tables(&self) -> bool {
         let mut included = self.candidates.iter().filter(|other| other.is_included()).peekable();
         included.peek().is_some()

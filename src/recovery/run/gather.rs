@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::candidate::Candidate;
-use super::{Input, Proposal, Recovery, Timeouts};
+use super::{Input, Proposal, RecoveryRun, Timeouts};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, MARGIN_IDS};
+use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::options::Completeness::Incomplete;
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
@@ -44,7 +45,7 @@ enum Asked {
     Nobody,
 }
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Gathers the evidence for the selected sequences and for those that an earlier run has left
     /// unfinished. Also examines all others if that shows or suggests lost writes, or if the
     /// operator says that the evidence is incomplete.

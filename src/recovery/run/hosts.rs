@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::{Input, Recovery};
+use super::{Input, RecoveryRun};
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Kind, WatermarkKind, refused};
 use crate::recovery::records;
@@ -25,10 +25,9 @@ pub struct Host {
     pub published: Option<Duration>,
 }
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Returns the hosts that have published since the last recovery, and then the others that the
     /// latest reservation records name. This host counts as having published just now.
-    #[doc(hidden)]
     pub async fn hosts(&self) -> Result<Vec<Host>, Error> {
         let this = self.this_host();
         let mut hosts = Vec::new();
@@ -51,7 +50,6 @@ impl<I: Input> Recovery<I> {
 
     /// Returns the name under which this host publishes, or `None` if it has no watermarks. A host
     /// that has lost its directory must not count as covered.
-    #[doc(hidden)]
     pub fn this_host(&self) -> Option<SequenceName> {
         let plans = self.candidates.iter().flat_map(|candidate| candidate.plan());
         let mut watermarks = plans.flat_map(|plan| &plan.evidence.applicable);

@@ -33,32 +33,10 @@ use crate::error::{Error, Suggestion, invalid};
 use crate::evidence::{Declaration, lost_declaration};
 use crate::values::SequenceName;
 
-/// Recovers the sequences of a store, as `lseq recover` does.
-///
-/// If the store has lost writes and the evidence may be incomplete, every sequence moves by the
-/// [margin](RecoveryOptions::margin), even if nothing shows it to be behind. Keys and strict
-/// sequences get such a gap only after [`RecoveryOptions::complete`] has asked for it.
-///
-/// Rows only move forward. After an error or a cancellation, running the recovery again continues
-/// it.
-///
-/// # Examples
-///
-/// ```no_run
-/// use lamport_seq::recovery::{Recovery, RecoveryOptions};
-///
-/// # async fn example(catalog: lamport_seq::Catalog) -> Result<(), lamport_seq::Error> {
-/// // Every client host has called `publish`.
-/// let mut recovery = Recovery::new(&catalog, RecoveryOptions::default().complete(true));
-/// recovery.execute().await?;
-/// for (name, plan) in recovery.plans() {
-///     println!("{name}: {:?}", plan.map(|plan| plan.action));
-/// }
-/// # Ok(())
-/// # }
-/// ```
+/// The recovery behind [`Recovery`](crate::recovery::Recovery), with what `lseq recover` needs
+/// besides: evidence from outside the store, the full plans, and a pause before they are applied.
 #[derive(Debug)]
-pub struct Recovery<I = ()> {
+pub struct RecoveryRun<I = ()> {
     catalog: Catalog,
     options: RecoveryOptions,
     names: BTreeSet<SequenceName>,
@@ -77,16 +55,15 @@ pub struct Recovery<I = ()> {
     lost_protection: Option<Declaration>,
 }
 
-impl Recovery {
+impl RecoveryRun {
     /// Prepares a recovery of every sequence that the store or its watermarks know.
     pub fn new(catalog: &Catalog, options: RecoveryOptions) -> Self {
         Self::with_input(catalog, options, ())
     }
 }
 
-impl<I: Input> Recovery<I> {
-    /// Like [`new`](Recovery::new), with evidence from outside the store.
-    #[doc(hidden)]
+impl<I: Input> RecoveryRun<I> {
+    /// Like [`new`](RecoveryRun::new), with evidence from outside the store.
     pub fn with_input(catalog: &Catalog, options: RecoveryOptions, input: I) -> Self {
         Self {
             catalog: catalog.clone(),
@@ -111,23 +88,11 @@ impl<I: Input> Recovery<I> {
     }
 
     /// Gathers the evidence and proposes a [plan](Self::plans) for each sequence. Changes nothing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store cannot be read. A problem with one sequence appears in its plan instead.
     pub async fn plan(&mut self) -> Result<(), Error> {
         self.plan_with(Servers::Ignore).await
     }
 
     /// Asks running servers for their evidence, plans, and carries out the plans.
-    ///
-    /// Generators with a [`Follower`](crate::Follower) resume. Reopen all others on a
-    /// [fresh](crate::StoreHandle::fresh) handle.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::RecoveryBlocked`] if a plan has a blocker, or the first error of any sequence. The
-    /// other sequences are still recovered, unless the store is unavailable.
     pub async fn execute(&mut self) -> Result<(), Error> {
         self.prepare().await?;
         self.apply().await
@@ -135,7 +100,6 @@ impl<I: Input> Recovery<I> {
 
     /// Makes the plans that [`execute`](Self::execute) would carry out, so that the operator can
     /// confirm them before [`apply`](Self::apply).
-    #[doc(hidden)]
     pub async fn prepare(&mut self) -> Result<(), Error> {
         self.plan_with(Servers::Ask).await
     }
@@ -147,12 +111,7 @@ impl<I: Input> Recovery<I> {
         Ok(())
     }
 
-    /// Copies this host's evidence of lost writes to the store, where all clients and a recovery
-    /// on any host find it. Covers every sequence, and moves no row.
-    ///
-    /// # Errors
-    ///
-    /// Like [`execute`](Self::execute), if any evidence could not be copied.
+    /// Copies this host's evidence of lost writes to the store, and moves no row.
     pub async fn publish(&mut self) -> Result<(), Error> {
         let options = self.options.clone();
         let names = std::mem::take(&mut self.names);
@@ -175,51 +134,43 @@ impl<I: Input> Recovery<I> {
     }
 
     /// Returns the sequences that have lost writes, but were not named and stay stopped.
-    #[doc(hidden)]
     pub fn omitted(&self) -> impl Iterator<Item = &SequenceName> {
         let omitted = self.candidates.iter().filter(|candidate| !candidate.is_included());
         omitted.filter(|candidate| candidate.shows_loss()).map(|candidate| &candidate.name)
     }
 
     /// Returns the watermark locations that could not be listed, and were ignored.
-    #[doc(hidden)]
     pub fn unlisted(&self) -> &[Unreadable] {
         &self.unlisted
     }
 
     /// Returns whether the operator must say if the evidence is complete. The plans assume it.
-    #[doc(hidden)]
     pub fn is_unanswered(&self) -> bool {
         self.is_unanswered
     }
 
     /// Returns whether any sequence moves by the margin because the evidence may be incomplete.
-    #[doc(hidden)]
     pub fn is_in_doubt(&self) -> bool {
         self.candidates.iter().any(|candidate| candidate.options.is_in_doubt)
     }
 
     /// Returns whether the store has lost writes, or the operator has said so.
-    #[doc(hidden)]
     pub fn has_loss(&self) -> bool {
         self.has_new_loss || self.is_unanswered || self.is_in_doubt()
     }
 
     /// Returns the time since the last recovery that the store records, unless one is unfinished or
     /// the store has lost writes since. A recovery without a margin may leave no record.
-    #[doc(hidden)]
     pub fn time_since_last(&self) -> Option<Duration> {
         self.margins.time_since_finished().filter(|_| !self.has_new_loss)
     }
 
     /// Returns the caller's input.
-    #[doc(hidden)]
     pub fn input(&self) -> &I {
         &self.input
     }
 
     /// Fails unless the latest plans show every sequence that is not exempt to be healthy.
-    #[doc(hidden)]
     pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {
         if self.lost_protection.is_some() {
             return Err(self.catalog.store.refused(lost_declaration()));

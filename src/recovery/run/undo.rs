@@ -5,12 +5,12 @@
 //! over these sequences, or its clients could create them again from their start.
 
 use super::candidate::Candidate;
-use super::{Input, Recovery};
+use super::{Input, RecoveryRun};
 use crate::catalog::moves;
 use crate::error::Error;
 use crate::recovery::{Action, Inventory, RecoveryOptions};
 
-impl<I: Input> Recovery<I> {
+impl<I: Input> RecoveryRun<I> {
     /// Checks the sequences that a backup has but this store does not, because they may have been
     /// created in the target of a move.
     ///

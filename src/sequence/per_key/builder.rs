@@ -13,11 +13,11 @@ use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::Parent;
 use crate::runtime::{self, deadline};
-use crate::sequence::{Sequence, SequenceBuilder};
+use crate::sequence::{SequenceBuilder, open_sequence};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// A builder that opens a [`PerKeySequence`] when awaited. Created by
-/// [`Client::per_key`](crate::Client::per_key) or [`PerKeySequence::open`].
+/// [`Client::per_key`](crate::Client::per_key).
 #[derive(Clone)]
 #[must_use = "nothing is opened until it is awaited"]
 pub struct PerKeySequenceBuilder {
@@ -25,17 +25,12 @@ pub struct PerKeySequenceBuilder {
     cache_size: usize,
 }
 
-impl PerKeySequence {
-    /// Returns a builder that opens the per-key sequence `name` in `store` when awaited.
-    ///
-    /// Prefer [`Client::per_key`](crate::Client::per_key), which needs no separate
-    /// [`Follower`](crate::Follower) to continue after a recovery.
-    pub fn open<N>(store: &StoreHandle, name: N) -> PerKeySequenceBuilder
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        PerKeySequenceBuilder::new(Sequence::open(store, name))
-    }
+/// Like [`open_sequence`], for a per-key sequence.
+pub fn open_per_key<N>(store: &StoreHandle, name: N) -> PerKeySequenceBuilder
+where
+    N: TryInto<SequenceName, Error: Into<InvalidName>>,
+{
+    PerKeySequenceBuilder::new(open_sequence(store, name))
 }
 
 impl PerKeySequenceBuilder {
@@ -61,7 +56,7 @@ impl PerKeySequenceBuilder {
     }
 
     /// Records each key as a strict sequence named `NAME:KEY`. See [`SequenceBuilder::record`].
-    #[cfg(feature = "history")]
+    #[cfg(feature = "__history")]
     pub fn record(self, recorder: &crate::history::Recorder) -> Self {
         Self { options: self.options.record(recorder), ..self }
     }
@@ -73,7 +68,7 @@ impl PerKeySequenceBuilder {
     }
 
     /// Sets the source of attempt UUIDs. Defaults to the operating system.
-    #[cfg(feature = "testing")]
+    #[cfg(feature = "__simulation")]
     pub fn entropy(self, entropy: Arc<dyn runtime::Entropy>) -> Self {
         Self { options: self.options.entropy(entropy), ..self }
     }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::time::{Instant, timeout_at};
 
-pub use self::builder::PerKeySequenceBuilder;
+pub use self::builder::{PerKeySequenceBuilder, open_per_key};
 use self::cache::Cache;
 use super::generator::{Generator, Policy};
 use super::supervisor::{prioritize, recovering, reopen_parent};
@@ -102,8 +102,8 @@ impl PerKeySequence {
     /// # Errors
     ///
     /// - [`Error::InvalidKey`], or [`Error::NotAKey`] if an ordinary sequence is named `NAME:KEY`.
-    /// - [`Error::Stopped`] after a drop or lost writes. With a
-    ///   [`Follower`](crate::Follower), calls succeed again once the sequence is recovered.
+    /// - [`Error::Stopped`] after a drop or lost writes. Calls succeed again once the sequence is
+    ///   recovered.
     /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
         let key = Key::new(key)?;

@@ -18,11 +18,12 @@ use super::{CqlStore, StoreError, identify, schema};
 use crate::server::Server;
 
 /// The user and transport that a store authenticated with.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Login {
+    /// The role's name.
     pub user: String,
+    /// Whether the connections use TLS.
     pub encrypted: bool,
 }
 
@@ -33,10 +34,57 @@ impl Login {
     }
 }
 
-#[doc(hidden)]
-impl CqlStore {
+/// Queries the cluster behind a store, and names the store's tables.
+#[expect(async_fn_in_trait, reason = "callers see the only implementation")]
+pub trait CqlStoreExt {
     /// Runs a query at `consistency`, coordinated by `node` or, if `None`, by any node.
-    pub async fn ask<T: OwnedRow>(
+    async fn ask<T: OwnedRow>(
+        &self,
+        node: Option<&Arc<Node>>,
+        consistency: Consistency,
+        cql: &str,
+        values: impl SerializeRow + Sync,
+        deadline: Instant,
+    ) -> Result<Vec<T>, StoreError>;
+
+    /// Returns the node's address as shown in messages.
+    fn name_of(node: &Node) -> String;
+
+    /// Identifies the first node that responds. Fails if its product is unsupported.
+    async fn identify(&self, deadline: Instant) -> Result<Server, StoreError>;
+
+    /// Identifies one node.
+    async fn identify_node(
+        &self,
+        node: &Arc<Node>,
+        deadline: Instant,
+    ) -> Result<Server, StoreError>;
+
+    /// Returns the store's tables that may run on Accord, each with the option that shows it.
+    async fn accord_tables(
+        &self,
+        deadline: Instant,
+    ) -> Result<BTreeMap<String, String>, StoreError>;
+
+    /// Returns the unquoted table name, including the prefix.
+    fn table_name(&self, table: &str) -> String;
+
+    /// Returns the keyspace-qualified table name for use in CQL.
+    fn table(&self, table: &str) -> String;
+
+    /// Quotes a CQL identifier if necessary.
+    fn quoted(name: &str) -> String;
+
+    /// Returns the timeout for one statement.
+    fn request_timeout(&self) -> Duration;
+
+    /// Returns the login, or `None` without authentication or for a session supplied by the
+    /// application.
+    fn login(&self) -> Option<&Login>;
+}
+
+impl CqlStoreExt for CqlStore {
+    async fn ask<T: OwnedRow>(
         &self,
         node: Option<&Arc<Node>>,
         consistency: Consistency,
@@ -51,18 +99,15 @@ impl CqlStore {
         query.rows_with(cql, values).await
     }
 
-    /// Returns the node's address as shown in messages.
-    pub fn name_of(node: &Node) -> String {
+    fn name_of(node: &Node) -> String {
         Host { name: node.address.ip().to_string(), port: node.address.port() }.to_string()
     }
 
-    /// Identifies the first node that responds. Fails if its product is unsupported.
-    pub async fn identify(&self, deadline: Instant) -> Result<Server, StoreError> {
+    async fn identify(&self, deadline: Instant) -> Result<Server, StoreError> {
         identify::cluster(&self.executor, deadline).await
     }
 
-    /// Identifies one node.
-    pub async fn identify_node(
+    async fn identify_node(
         &self,
         node: &Arc<Node>,
         deadline: Instant,
@@ -70,37 +115,30 @@ impl CqlStore {
         identify::node(Query::new(&self.executor, deadline).on_node(node)).await
     }
 
-    /// Returns the store's tables that may run on Accord, each with the option that shows it.
-    pub async fn accord_tables(
+    async fn accord_tables(
         &self,
         deadline: Instant,
     ) -> Result<BTreeMap<String, String>, StoreError> {
         schema::accord::tables(&self.executor, deadline).await
     }
 
-    /// Returns the unquoted table name, including the prefix.
-    pub fn table_name(&self, table: &str) -> String {
+    fn table_name(&self, table: &str) -> String {
         self.executor.tables.name(table)
     }
 
-    /// Returns the keyspace-qualified table name for use in CQL.
-    pub fn table(&self, table: &str) -> String {
+    fn table(&self, table: &str) -> String {
         self.executor.tables.cql(table)
     }
 
-    /// Quotes a CQL identifier if necessary.
-    pub fn quoted(name: &str) -> String {
+    fn quoted(name: &str) -> String {
         quoted(name)
     }
 
-    /// Returns the timeout for one statement.
-    pub fn request_timeout(&self) -> Duration {
+    fn request_timeout(&self) -> Duration {
         self.executor.request_timeout
     }
 
-    /// Returns the login, or `None` without authentication or for a session supplied by the
-    /// application.
-    pub fn login(&self) -> Option<&Login> {
+    fn login(&self) -> Option<&Login> {
         self.login.as_ref()
     }
 }

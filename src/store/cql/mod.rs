@@ -20,8 +20,7 @@ mod records;
 mod replicas;
 mod routing;
 mod rows;
-#[doc(hidden)]
-pub mod scan;
+pub(crate) mod scan;
 mod schema;
 mod statements;
 mod tables;
@@ -43,16 +42,9 @@ use self::connection::datacenters::connect_remaining;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
 use self::executor::{Executor, rows_of};
-#[doc(hidden)]
-pub use self::introspection::Login;
+pub(crate) use self::internal::*;
 use self::liveness::Liveness;
-#[doc(hidden)]
-pub use self::rows::OwnedRow;
 use self::rows::{Counter, Creation, Lease};
-#[doc(hidden)]
-pub use self::schema::TableSchema;
-#[doc(hidden)]
-pub use self::schema::check::missing_keyspace_hint;
 pub use self::schema::{Replication, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;
@@ -66,6 +58,14 @@ use crate::runtime::boxed;
 pub use crate::schema::Schema;
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
+
+/// What other crates reach only through `__private`.
+pub(crate) mod internal {
+    pub use super::introspection::{CqlStoreExt, Login};
+    pub use super::rows::OwnedRow;
+    pub use super::schema::TableSchema;
+    pub use super::schema::check::missing_keyspace_hint;
+}
 
 /// A [`Store`] backed by Cassandra or ScyllaDB. Cheap to clone.
 ///

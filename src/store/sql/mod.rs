@@ -10,7 +10,7 @@ pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
 mod reads;
-mod schemas;
+pub(crate) mod schemas;
 pub(crate) mod server_url;
 #[cfg(feature = "postgres")]
 mod warning;
@@ -26,8 +26,7 @@ use self::connection::Row;
 use self::dialect::{BATCH, Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
 use self::reads::Reads;
-#[doc(hidden)]
-pub use self::schemas::OtherSchemas;
+use self::schemas::SqlWatermarksExt as _;
 use self::server_url::ServerUrl;
 use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
@@ -47,13 +46,13 @@ use crate::values::SequenceName;
 ///
 /// ```no_run
 /// use std::sync::Arc;
-/// use lamport_seq::StoreHandle;
-/// use lamport_seq::store::{WatermarkOptions, sql::SqlWatermarks};
+/// use lamport_seq::store::{Store, WatermarkOptions, sql::SqlWatermarks};
+/// use lamport_seq::{Client, StoreHandle};
 ///
-/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// # async fn example(store: impl Store) -> Result<(), Box<dyn std::error::Error>> {
 /// let database = SqlWatermarks::new("postgres://lseq@sql1/lseq")?.password_file("password");
 /// let options = WatermarkOptions::default().independent(Arc::new(database));
-/// let store = StoreHandle::connect("cassandra://db1/lseq").await?.with_watermarks(options);
+/// let client = Client::from_handle(StoreHandle::new(store).with_watermarks(options)).await?;
 /// # Ok(())
 /// # }
 /// ```

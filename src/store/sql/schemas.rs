@@ -42,10 +42,20 @@ impl OtherSchemas {
     }
 }
 
-impl SqlWatermarks {
+/// Finds the watermark tables in the other schemas of a PostgreSQL database.
+#[expect(async_fn_in_trait, reason = "callers see the only implementation")]
+pub trait SqlWatermarksExt {
     /// Lists the other schemas that have the table, unless the URL itself selects the schema.
-    #[doc(hidden)]
-    pub async fn other_schemas(&self, deadline: Instant) -> Result<OtherSchemas, StoreError> {
+    async fn other_schemas(&self, deadline: Instant) -> Result<OtherSchemas, StoreError>;
+
+    /// Returns the watermark store in one of the [other schemas](Self::other_schemas). It has an
+    /// address of its own, so that a copy of the table cannot take over (S35).
+    #[must_use]
+    fn in_schema(&self, schema: &str) -> Self;
+}
+
+impl SqlWatermarksExt for SqlWatermarks {
+    async fn other_schemas(&self, deadline: Instant) -> Result<OtherSchemas, StoreError> {
         if !self.pool.url.leaves_schema_to_role() {
             return Ok(OtherSchemas::default());
         }
@@ -55,11 +65,7 @@ impl SqlWatermarks {
         Ok(OtherSchemas { names: rows.into_iter().map(|row| row.text).collect(), role_has_own })
     }
 
-    /// Returns the watermark store in one of the [other schemas](Self::other_schemas). It has an
-    /// address of its own, so that a copy of the table cannot take over (S35).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn in_schema(&self, schema: &str) -> Self {
+    fn in_schema(&self, schema: &str) -> Self {
         let mut pool = Pool::new(self.pool.url.in_schema(schema));
         pool.password.clone_from(&self.pool.password);
         pool.password_file.clone_from(&self.pool.password_file);

@@ -6,7 +6,6 @@ use uuid::Uuid;
 use super::{SqliteStore, tables};
 use crate::store::StoreFuture;
 
-#[doc(hidden)]
 impl SqliteStore {
     /// Returns the name, identity and creation time (Unix milliseconds) of every creation record.
     pub fn creations(&self, deadline: Instant) -> StoreFuture<'_, Vec<(String, Uuid, i64)>> {

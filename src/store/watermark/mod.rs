@@ -74,7 +74,6 @@ pub trait WatermarkStore: Send + Sync {
     }
 
     /// Reads the watermarks of several names. The default sends one request for each.
-    #[doc(hidden)]
     fn read_many_watermarks<'a>(
         &'a self,
         scope: &'a str,
@@ -93,7 +92,6 @@ pub trait WatermarkStore: Send + Sync {
 
     /// Raises the watermarks of distinct names. After an error, some may have been raised. The
     /// default sends one request for each.
-    #[doc(hidden)]
     fn raise_many_watermarks<'a>(
         &'a self,
         scope: &'a str,
@@ -109,7 +107,6 @@ pub trait WatermarkStore: Send + Sync {
     }
 
     /// Returns how many names this location can read or raise with one request.
-    #[doc(hidden)]
     fn batch_size(&self) -> usize {
         1
     }
@@ -139,7 +136,6 @@ pub trait WatermarkStore: Send + Sync {
     }
 
     /// Returns this location if it has a conditional write.
-    #[doc(hidden)]
     fn claims(&self) -> Option<&dyn Claims> {
         None
     }
@@ -147,19 +143,16 @@ pub trait WatermarkStore: Send + Sync {
     /// Returns everything in the URL that selects the server and the table, in a normal form,
     /// unless the [location](Self::watermark_location) already identifies them. Stores record its
     /// checksum.
-    #[doc(hidden)]
     fn watermark_address(&self) -> Option<&str> {
         None
     }
 
     /// Returns the [locations](Self::watermark_location) of the URL's other usual spellings.
-    #[doc(hidden)]
     fn other_spellings(&self) -> &[String] {
         &[]
     }
 
     /// Fails if the same address can lead other users to another table.
-    #[doc(hidden)]
     fn check_only_table(&self, deadline: Instant) -> StoreFuture<'_, ()> {
         let _ = deadline;
         Box::pin(std::future::ready(Ok(())))
@@ -167,20 +160,17 @@ pub trait WatermarkStore: Send + Sync {
 
     /// Identifies the server that has responded last. A replica or a copy has another number, and
     /// a restart or a restore may change it.
-    #[doc(hidden)]
     fn server(&self) -> Option<u64> {
         None
     }
 
     /// Returns a number that changes whenever this location may have been restored or failed over.
-    #[doc(hidden)]
     fn epoch(&self, deadline: Instant) -> StoreFuture<'_, u64> {
         let _ = deadline;
         Box::pin(std::future::ready(Ok(0)))
     }
 
     /// Returns this location if it is a directory, whose volume can be monitored.
-    #[doc(hidden)]
     fn as_directory(&self) -> Option<&WatermarkDirectory> {
         None
     }

@@ -81,7 +81,6 @@ impl DurableWatermark {
     }
 
     /// Returns a number that grows as the sequence advances in either direction.
-    #[doc(hidden)]
     pub fn position(&self) -> i64 {
         let value = self.row.timestamp.value;
         // Unlike negation, the complement cannot overflow.
@@ -89,7 +88,6 @@ impl DurableWatermark {
     }
 
     /// Returns the store instance and sequence identity as a table key.
-    #[doc(hidden)]
     pub fn lineage(&self) -> String {
         format!("{}/{}", self.instance, self.row.created.unwrap_or_default())
     }

@@ -31,8 +31,8 @@ pub use self::swaps::*;
 use crate::runtime::BoxFuture;
 use crate::store::Store;
 
-/// Generates a `#[test]` for every sequence case in
-/// [`testing::conformance`](crate::testing::conformance).
+/// Generates a `#[test]` for each requirement of [`Store`](crate::store::Store) that concerns
+/// sequences.
 ///
 /// The argument is an async function or closure that is called once per test and returns
 /// `(guard, store)`. The store should be empty. The guard is dropped after the store and can own a
@@ -113,9 +113,9 @@ macro_rules! conformance_tests {
         $(
             #[test]
             fn $clause() {
-                $crate::testing::conformance::run(
+                $crate::__private::conformance::run(
                     $make_store,
-                    $crate::testing::conformance::$clause,
+                    $crate::__private::conformance::$clause,
                 );
             }
         )*

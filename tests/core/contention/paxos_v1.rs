@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lamport_seq::__private::store::WaitingList;
 use lamport_seq::store::{
-    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WaitingList,
-    WatermarkStore,
+    Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::{Chance, SimulatedConnection, SimulatedStore};
 use lamport_seq::{LamportTimestamp, SequenceName};
+use lamport_seq_simulate::{Chance, SimulatedConnection, SimulatedStore};
 use test_support::{Interceptor, StoreResult};
 use tokio::time::{Instant, sleep};
 

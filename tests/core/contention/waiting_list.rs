@@ -4,9 +4,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
-use lamport_seq::store::{Ticket, WaitingList as _};
-use lamport_seq::testing::simulation::Faults;
+use lamport_seq::__private::store::{Ticket, WaitingList as _};
 use lamport_seq::{Error, Sequence};
+use lamport_seq_simulate::Faults;
 use tokio::time::{Instant, sleep};
 
 use super::{Coordinator, RESERVATION, RUN, longest_wait, take_ids};

@@ -1,7 +1,7 @@
 //! What an operator is told about skipping ahead, and the creation of several sequences.
 
-use lamport_seq::__private::MIN_IDS_TO_SKIP;
-use lamport_seq::__private::admin::{self, Creation};
+use lamport_seq::__private::admin::Creation;
+use lamport_seq::__private::{MIN_IDS_TO_SKIP, admin, open_sequence};
 
 use super::*;
 
@@ -44,9 +44,9 @@ async fn a_named_sequence_stops_and_says_why_unless_it_is_widened() {
     site.restart();
     sleep(MINUTE).await;
 
-    let error = Sequence::open(&connect(&site), "small").await.unwrap_err();
+    let error = open_sequence(&connect(&site), "small").await.unwrap_err();
     assert!(error.hint().unwrap().starts_with("it is too small to skip ahead"), "{error:?}");
-    let widened = Sequence::open(&connect(&site), "widened").await.unwrap();
+    let widened = open_sequence(&connect(&site), "widened").await.unwrap();
     assert_eq!(widened.next_id().await.unwrap(), 1_000_001);
 }
 
@@ -66,7 +66,7 @@ async fn s33_new_sequences_and_their_first_ids_share_one_wait() {
     assert!(began.elapsed() >= SYNC_TIME);
 
     for name in names {
-        let sequence = Sequence::open(&connect(&site), name).await.unwrap();
+        let sequence = open_sequence(&connect(&site), name).await.unwrap();
         assert_eq!(sequence.next_id().await.unwrap(), 1);
     }
     assert!(began.elapsed() < 2 * SYNC_TIME);
@@ -88,7 +88,7 @@ async fn s33_a_crash_during_the_shared_wait_fails_the_creation() {
 async fn a_handle_tells_a_wait_for_the_disks_from_an_outage() {
     let site = declared().await;
     let store = connect(&site);
-    let sequence = Sequence::open(&store, orders()).await.unwrap();
+    let sequence = open_sequence(&store, orders()).await.unwrap();
     let is_waiting_during = async |count| {
         let probe = async {
             sleep(SYNC_TIME / 2).await;

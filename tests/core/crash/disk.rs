@@ -15,8 +15,8 @@ async fn run(site: &Arc<Site>, command: &str) -> Result<(), Error> {
         "drop" => catalog.drop(orders()).await.map(drop),
         "revive" => catalog.advance(orders(), revival).await.map(drop),
         "alter" => catalog.alter(orders(), Some(-5), None).await.map(drop),
-        "recover" => Recovery::new(&catalog, options).execute().await,
-        _ => Recovery::new(&catalog, options).publish().await,
+        "recover" => RecoveryRun::new(&catalog, options).execute().await,
+        _ => RecoveryRun::new(&catalog, options).publish().await,
     }
 }
 

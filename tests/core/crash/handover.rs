@@ -1,6 +1,6 @@
 //! Changes between skipping and a watermark store (S34), and claims on a slow cluster (S6, S31).
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{admin, connect_store, open_per_key, open_sequence};
 use lamport_seq::Error;
 use lamport_seq::recovery::declare_replacing;
 use lamport_seq::store::{Change, Swapped};
@@ -12,7 +12,7 @@ use super::*;
 async fn independent() -> (TempDir, Arc<dyn WatermarkStore>) {
     let directory = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", directory.path().join("independent.db").display());
-    let file = StoreHandle::connect(&url).create(true).await.unwrap();
+    let file = connect_store(&url).create(true).await.unwrap();
     (directory, file.store().watermarks().unwrap())
 }
 
@@ -50,7 +50,7 @@ async fn s34_a_crash_during_an_addition_is_skipped() {
     let (added, ()) = tokio::join!(add(&site, &database), crash_soon(&site, old));
     assert!(added.unwrap_err().is_unknown());
     let store = add(&site, &database).await.unwrap();
-    assert!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap() > 1_000_000);
+    assert!(open_sequence(&store, orders()).await.unwrap().next_id().await.unwrap() > 1_000_000);
 }
 
 #[tokio::test(start_paused = true)]
@@ -61,9 +61,9 @@ async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margi
     let (added, ()) = tokio::join!(add(&site, &database), restore_soon(&site, old));
     assert!(matches!(added, Err(Error::Refused { .. })), "{added:?}");
     let store = connect(&site).with_watermarks(with(&database));
-    assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
-    Recovery::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
-    let sequence = Sequence::open(&store.fresh(), orders()).await.unwrap();
+    assert!(open_sequence(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
+    RecoveryRun::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
+    let sequence = open_sequence(&store.fresh(), orders()).await.unwrap();
     assert!(sequence.next_id().await.unwrap() > 1_000_000);
 }
 
@@ -75,7 +75,7 @@ async fn s34_an_addition_is_refused_while_a_sequence_needs_a_recovery() {
         site.set_back(old);
         let error = add(&site, &database).await.unwrap_err();
         assert!(format!("{error:?}").contains("`orders`: it has lost writes"), "{error:?}");
-        assert!(Sequence::open(&connect(&site), orders()).await.unwrap_err().stop().is_some());
+        assert!(open_sequence(&connect(&site), orders()).await.unwrap_err().stop().is_some());
     }
 }
 
@@ -83,7 +83,7 @@ async fn s34_an_addition_is_refused_while_a_sequence_needs_a_recovery() {
 async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
     let (site, (_directory, database)) = (undeclared().await, independent().await);
     let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
-    let sequence = Sequence::open(&store, orders()).await.unwrap();
+    let sequence = open_sequence(&store, orders()).await.unwrap();
     sequence.reserve(1000).await.unwrap();
     site.set_back(old);
     site.table.clear_watermarks();
@@ -98,10 +98,10 @@ async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
 async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
     let (site, (_directory, database)) = (undeclared().await, independent().await);
     let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
-    Sequence::open(&store, orders()).await.unwrap().reserve(5_000_000).await.unwrap();
+    open_sequence(&store, orders()).await.unwrap().reserve(5_000_000).await.unwrap();
     let (removed, ()) = tokio::join!(remove(&site, &database), crash_soon(&site, old));
     assert!(removed.unwrap_err().is_unknown());
-    Sequence::open(&connect(&site), orders()).await.unwrap_err();
+    open_sequence(&connect(&site), orders()).await.unwrap_err();
     remove(&site, &database).await.unwrap();
     assert!(alloc(&site, 1).await.0 > 5_000_000);
 }
@@ -110,7 +110,7 @@ async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
 async fn s34_a_restore_during_a_removal_keeps_the_independent_store() {
     let (site, (_directory, database)) = (undeclared().await, independent().await);
     let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
-    Sequence::open(&store, orders()).await.unwrap().reserve(1000).await.unwrap();
+    open_sequence(&store, orders()).await.unwrap().reserve(1000).await.unwrap();
     let (removed, ()) = tokio::join!(remove(&site, &database), restore_soon(&site, old));
     assert!(format!("{removed:?}").contains("writes were lost during"), "{removed:?}");
     remove(&site, &database).await.unwrap();
@@ -131,9 +131,9 @@ async fn s34_a_restore_to_before_a_removal_stops_the_sequences_until_they_get_a_
     site.table.raise_watermark(scope, name, claims[0], Instant::now() + MINUTE).await.unwrap();
 
     let store = connect(&site).with_watermarks(with(&database));
-    assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
-    Recovery::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
-    let sequence = Sequence::open(&store.fresh(), orders()).await.unwrap();
+    assert!(open_sequence(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
+    RecoveryRun::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
+    let sequence = open_sequence(&store.fresh(), orders()).await.unwrap();
     assert!(sequence.next_id().await.unwrap() > 1_000_000);
 }
 
@@ -155,7 +155,7 @@ async fn s34_a_removal_that_would_refuse_keys_changes_nothing() {
     Catalog::new(&store).create_per_key("tickets", Definition::default()).await.unwrap();
     let error = remove(&site, &database).await.unwrap_err();
     assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
-    let tickets = PerKeySequence::open(&store.fresh(), "tickets").await.unwrap();
+    let tickets = open_per_key(&store.fresh(), "tickets").await.unwrap();
     assert_eq!(tickets.next_id("a").await.unwrap(), 1);
 }
 
@@ -194,7 +194,7 @@ async fn s34_a_claim_in_a_replaced_store_is_not_issued() {
     let (site, old, new) = (undeclared().await, independent().await, independent().await);
     add(&site, &old.1).await.unwrap();
     let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&old.1));
-    let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
+    let sequence = open_sequence(&slow, orders()).timeout(MINUTE).await.unwrap();
     let catalog = Catalog::new(&connect(&site).with_watermarks(with(&new.1)));
     let replace = declare_replacing(&catalog, Declaration::Independent, Some(old.1));
     let (reserved, replaced) = tokio::join!(sequence.reserve(1), replace);
@@ -220,7 +220,7 @@ async fn s31_a_refill_does_not_overtake_a_claim() {
     let catalog = Catalog::new(&add(&site, &database).await.unwrap());
     let slow =
         StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&database));
-    let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
+    let sequence = open_sequence(&slow, orders()).timeout(MINUTE).await.unwrap();
     let refill = async {
         sleep(Duration::from_millis(9500)).await;
         assert_eq!(site.row().await.timestamp.value, 1);

@@ -1,5 +1,6 @@
 //! A steady caller does not notice the waits for the disk (S33).
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::{IdRange, SequenceBuilder};
 
 use super::*;
@@ -9,7 +10,7 @@ const MILLION: u64 = 1_000_000;
 
 /// Opens the sequence on a new host.
 pub(super) fn open(site: &Arc<Site>) -> SequenceBuilder {
-    Sequence::open(&connect(site), orders())
+    open_sequence(&connect(site), orders())
 }
 
 /// Takes `rate` IDs per second for five minutes, and fails if a call waits after the first one.
@@ -82,7 +83,7 @@ async fn s33_blocks_stay_small_where_nothing_waits() {
 async fn s33_a_block_that_waits_respects_the_maximum_and_the_remaining_ids() {
     let site = declared().await;
     let bounded = Definition::builder().max_value(2_048_000_000).build().unwrap();
-    let few_left = Sequence::open(&connect(&site), "bounded").create_if_missing(bounded);
+    let few_left = open_sequence(&connect(&site), "bounded").create_if_missing(bounded);
     for builder in [open(&site).block_sizes(1..=2 * MILLION), few_left] {
         let sequence = builder.await.unwrap();
         for _ in 0..100 {

@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
 
 use futures::future::join_all;
+use lamport_seq::__private::open_sequence;
 use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{
     DurableWatermark, Listed, Row, Store, StoreError, StoreErrorKind, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Catalog, Client, Definition, Error, LamportTimestamp, Sequence, SequenceName, StoreHandle,
+    Catalog, Client, Definition, Error, LamportTimestamp, SequenceName, StoreHandle,
 };
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Up};
@@ -221,7 +222,7 @@ async fn s30_a_client_that_does_not_compare_still_reports_the_evidence_of_its_ho
     let _joined = Client::from_handle(on_host()).await.unwrap();
     sleep(10 * SECOND).await;
     assert_eq!(fleet.comparisons(), 1);
-    let result = Sequence::open(&fleet.handle(), "orders").await;
+    let result = open_sequence(&fleet.handle(), "orders").await;
     assert!(matches!(result, Err(Error::Stopped(_))), "{result:?}");
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use lamport_seq::__private::{Claims, admin};
+use lamport_seq::__private::{admin, open_sequence};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{DurableWatermark, StoreFuture, WatermarkOptions, WatermarkStore};
-use lamport_seq::{Catalog, Definition, Error, Sequence, SequenceName, StoreHandle};
+use lamport_seq::store::{Claims, DurableWatermark, StoreFuture, WatermarkOptions, WatermarkStore};
+use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use test_support::outage::Databases;
 use tokio::time::Instant;
 
@@ -132,7 +132,7 @@ impl World {
 }
 
 async fn take_id(store: &StoreHandle) -> Result<i64, Error> {
-    Sequence::open(store, "invoices").await?.next_id().await
+    open_sequence(store, "invoices").await?.next_id().await
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,8 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::store::{LeaseRow, Store};
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Lease, LeaseBuilder, SequenceName, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::Intercepted;
 use tokio::time::Instant;
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::store::{LeaseRow, Store};
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Error, Lease, LeaseBuilder, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::{Intercepted, assert_matches};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lamport_seq::testing::simulation::leases::run;
+use lamport_seq_simulate::leases::run;
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]

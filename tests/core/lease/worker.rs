@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lamport_seq::testing::Clock as _;
+use lamport_seq::__private::simulation::Clock as _;
 use lamport_seq::{Catalog, Error, WorkerId};
 use tokio::time::{Instant, sleep, timeout};
 

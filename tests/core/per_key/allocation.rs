@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
+use lamport_seq::__private::StoreHandleExt as _;
 use lamport_seq::{Definition, Error, Key, StoreHandle};
 use test_support::faulty::Fault;
 use test_support::{SharedBuffer, assert_matches};

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::{open_per_key, open_sequence};
 use lamport_seq::store::{Row, Store};
-use lamport_seq::{Advance, Catalog, Definition, Error, PerKeySequence, Sequence};
+use lamport_seq::{Advance, Catalog, Definition, Error};
 use test_support::{assert_contains, assert_matches};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -15,17 +16,17 @@ async fn each_kind_of_sequence_is_refused_as_the_other() {
     let (store, _) = tickets().await;
     let (handle, catalog, plain) = (store.handle(), operator(&store), Definition::default());
     catalog.create("orders", plain).await.unwrap();
-    assert_matches!(PerKeySequence::open(&handle, "orders").await, Err(Error::NotPerKey { .. }));
-    assert_matches!(PerKeySequence::open(&handle, "typo").await, Err(Error::NotFound { .. }));
+    assert_matches!(open_per_key(&handle, "orders").await, Err(Error::NotPerKey { .. }));
+    assert_matches!(open_per_key(&handle, "typo").await, Err(Error::NotFound { .. }));
     assert_matches!(
         catalog.create_per_key_if_missing("orders", plain).await,
         Err(Error::NotPerKey { .. })
     );
     assert_matches!(catalog.create_per_key_if_missing("tickets", plain).await, Ok(false));
-    let hint = Sequence::open(&handle, "typo:acme").await.unwrap_err().hint().unwrap();
+    let hint = open_sequence(&handle, "typo:acme").await.unwrap_err().hint().unwrap();
     assert_contains!(hint, "`lseq create --per-key typo`");
     for result in [
-        Sequence::open(&handle, "tickets").await.map(drop),
+        open_sequence(&handle, "tickets").await.map(drop),
         catalog.create_if_missing("tickets", plain).await.map(drop),
         catalog.advance("tickets", Advance::above(5)).await.map(drop),
     ] {
@@ -42,7 +43,7 @@ async fn s21_the_name_of_a_key_cannot_become_an_ordinary_sequence() {
         for result in [
             catalog.create(name, plain).await.map(drop),
             catalog.advance(name, Advance::above(5).recreate(plain)).await.map(drop),
-            Sequence::open(&store.handle(), name).create_if_missing(plain).await.map(drop),
+            open_sequence(&store.handle(), name).create_if_missing(plain).await.map(drop),
         ] {
             assert_matches!(result, Err(Error::IsKey { .. }));
         }
@@ -57,7 +58,7 @@ async fn s21_a_sequence_that_an_earlier_release_creates_first_keeps_the_name() {
     let (name, created) = (acme.name(), Uuid::from_u128(7));
     store.memory.write_birth(name, created, None, Instant::now()).await.unwrap();
     set_row(&store, "tickets:acme", Some(Row::unused(Definition::default(), created)));
-    let ordinary = Sequence::open(&store.handle(), name).await.unwrap();
+    let ordinary = open_sequence(&store.handle(), name).await.unwrap();
     assert_eq!(ordinary.next_id().await.unwrap(), 1);
     assert_matches!(acme.next_id().await, Err(Error::NotAKey { .. }));
     assert_matches!(tickets.key("acme").await, Err(Error::NotAKey { .. }));

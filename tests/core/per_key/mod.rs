@@ -7,6 +7,7 @@ mod watermarks;
 
 use std::time::Duration;
 
+use lamport_seq::__private::open_per_key;
 use lamport_seq::store::{Row, Store};
 use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle};
 use test_support::faulty::FaultyStore;
@@ -14,7 +15,7 @@ use tokio::time::Instant;
 
 /// Opens `tickets` with room for two keys.
 async fn open(store: &StoreHandle) -> PerKeySequence {
-    let builder = PerKeySequence::open(store, "tickets");
+    let builder = open_per_key(store, "tickets");
     builder.cache_size(2).timeout(Duration::from_secs(2)).await.unwrap()
 }
 

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::{Follower, open_per_key};
 use lamport_seq::store::{Row, Store, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Catalog, Definition, Error, Follower, PerKeySequence, SequenceName, State, StopCause,
+    Advance, Catalog, Definition, Error, PerKeySequence, SequenceName, State, StopCause,
     StoreHandle,
 };
 use test_support::faulty::{Fault, FaultyStore};
@@ -48,7 +49,7 @@ async fn s22_no_client_issues_a_number_after_a_truncation() {
         for client in [inserter, updater, warm] {
             assert_eq!(stop_cause(client.next_id("acme").await), StopCause::Missing);
         }
-        let error = PerKeySequence::open(&store.handle(), "tickets").await.unwrap_err();
+        let error = open_per_key(&store.handle(), "tickets").await.unwrap_err();
         assert_contains!(error.hint().unwrap(), "`lseq recover`");
         let recreate = Advance::above(9).recreate(Definition::default());
         let recreated = operator(&store).advance("tickets", recreate).await;
@@ -119,7 +120,7 @@ async fn s19_a_rolled_back_key_stops_all_clients_until_a_recovery() {
     assert_matches!(cause, StopCause::KeyRolledBack { seen: 3, found: None, .. });
     assert_eq!(stop_cause(tickets.next_id("globex").await), cause);
     assert_eq!(stop_cause(running.next_id("globex").await), StopCause::AwaitingRecovery);
-    let restarted = PerKeySequence::open(&store.handle(), "tickets").await;
+    let restarted = open_per_key(&store.handle(), "tickets").await;
     assert_eq!(stop_cause(restarted), StopCause::AwaitingRecovery);
     assert!(keys.unwrap().advance("acme", Advance::above(3)).await.is_err());
 

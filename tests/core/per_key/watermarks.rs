@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use lamport_seq::recovery::{KeyValues, RecoveryOptions};
+use lamport_seq::__private::recovery::KeyValues;
+use lamport_seq::__private::{CatalogExt as _, Follower, open_per_key};
+use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{Store, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Catalog, Definition, Follower, PerKeySequence, State, StopCause, StoreHandle};
+use lamport_seq::{Catalog, Definition, PerKeySequence, State, StopCause, StoreHandle};
 use test_support::{assert_matches, stop_cause};
 use tokio::time::Instant;
 
@@ -96,9 +98,9 @@ async fn s17_opening_checks_the_recent_keys_of_the_host() {
     assert_matches!(stop_cause(inspected), StopCause::KeyRolledBack { .. });
     // Only a client publishes the rollback.
     open(&fleet.bare()).await;
-    let opened = PerKeySequence::open(&fleet.protected(), "tickets").await;
+    let opened = open_per_key(&fleet.protected(), "tickets").await;
     assert_matches!(stop_cause(opened), StopCause::KeyRolledBack { .. });
-    let elsewhere = PerKeySequence::open(&fleet.bare(), "tickets").await;
+    let elsewhere = open_per_key(&fleet.bare(), "tickets").await;
     assert_eq!(stop_cause(elsewhere), StopCause::AwaitingRecovery);
 }
 

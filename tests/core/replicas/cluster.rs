@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::store::{Nodes, Replicas, Ring};
 use lamport_seq::store::{
-    Change, DurableWatermark, Listed, Nodes, Notices, Replicas, Ring, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, DurableWatermark, Listed, Notices, Row, Store, StoreError, StoreErrorKind, StoreFuture,
+    StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{LamportTimestamp, SequenceName};

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::{open_per_key, open_sequence};
+use lamport_seq::Advance;
 use lamport_seq::store::WatermarkStore as _;
-use lamport_seq::{Advance, PerKeySequence};
 use test_support::{assert_contains, assert_matches};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
@@ -33,13 +34,13 @@ impl Cluster {
         alloc(self.connect_from(host), name).await
     }
 
-    fn recovery_from(&self, host: &MemoryStore, options: RecoveryOptions) -> Recovery {
-        Recovery::new(&Catalog::new(&self.connect_from(host)), options)
+    fn recovery_from(&self, host: &MemoryStore, options: RecoveryOptions) -> RecoveryRun {
+        RecoveryRun::new(&Catalog::new(&self.connect_from(host)), options)
     }
 
     /// Takes more IDs than a skip would pass.
     async fn take_many(&self, host: &MemoryStore) {
-        let orders = Sequence::open(&self.connect_from(host), "orders").await.unwrap();
+        let orders = open_sequence(&self.connect_from(host), "orders").await.unwrap();
         orders.reserve(3_000_000).await.unwrap();
     }
 
@@ -68,7 +69,7 @@ async fn rehearse(copy: &Cluster, host: &MemoryStore, rng: &mut fastrand::Rng) {
             3 => drop(catalog.advance("orders", Advance::above(50_000_000)).await),
             _ => {
                 let options = RecoveryOptions::default().complete(false).margin(1000);
-                drop(Recovery::new(&catalog, options).execute().await);
+                drop(RecoveryRun::new(&catalog, options).execute().await);
             }
         }
     };
@@ -202,7 +203,7 @@ async fn s41_a_recovery_reads_the_keys_in_every_section_that_applies() {
     Catalog::new(&lost.connect()).create_per_key("tickets", Definition::default()).await.unwrap();
     let host = MemoryStore::new();
     let next = async |cluster: &Cluster, key| {
-        let tickets = PerKeySequence::open(&cluster.connect_from(&host), "tickets").await?;
+        let tickets = open_per_key(&cluster.connect_from(&host), "tickets").await?;
         tickets.next_id(key).await
     };
 

@@ -1,7 +1,8 @@
 //! Rows that are partial, missing or behind on a quorum (S10, S37, S38).
 
+use lamport_seq::__private::{StoreHandleExt as _, open_per_key, open_sequence};
+use lamport_seq::LamportTimestamp;
 use lamport_seq::store::{DurableWatermark, Row};
-use lamport_seq::{LamportTimestamp, PerKeySequence};
 use test_support::{SharedBuffer, assert_contains, assert_matches};
 use uuid::Uuid;
 
@@ -102,7 +103,7 @@ async fn s37_sequences_and_keys_wait_for_the_replica_that_has_their_writes() {
         let tickets = client.per_key("tickets").await.unwrap();
         let old = cluster.snapshot(0);
         let new_ticket =
-            async || PerKeySequence::open(&cluster.connect(), "tickets").await?.next_id("b").await;
+            async || open_per_key(&cluster.connect(), "tickets").await?.next_id("b").await;
         let take = async || {
             [
                 reserve(&orders).await,
@@ -158,7 +159,7 @@ async fn s37_the_buffer_lasts_through_the_wait_unless_another_client_may_have_it
     let cluster = Cluster::start().await;
     let old = cluster.snapshot(0);
     let store = cluster.connect();
-    let orders = Sequence::open(&store, "orders").block_size(10).prefetch(false).await.unwrap();
+    let orders = open_sequence(&store, "orders").block_size(10).prefetch(false).await.unwrap();
     orders.warm_up().await.unwrap();
     cluster.damage_all_but(0, |tables| tables.clone_from(&old));
     cluster.stop_node(0);
@@ -167,8 +168,8 @@ async fn s37_the_buffer_lasts_through_the_wait_unless_another_client_may_have_it
 
     // A client that had read the watermarks before they were raised takes the same IDs.
     cluster.damage_all_but(0, |tables| tables.clone_from(&old));
-    Sequence::open(&cluster.connect(), "orders").await.unwrap().reserve(20).await.unwrap();
-    Sequence::open(&store, "orders").await.unwrap();
+    open_sequence(&cluster.connect(), "orders").await.unwrap().reserve(20).await.unwrap();
+    open_sequence(&store, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 22);
 }
 

@@ -16,10 +16,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, declare};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::recovery::RecoveryRun;
+use lamport_seq::recovery::{Declaration, RecoveryOptions, declare};
 use lamport_seq::store::WatermarkOptions;
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Client, Definition, Error, Sequence, SequenceName, StoreHandle};
+use lamport_seq_simulate::SimulatedClock;
 use test_support::Intercepted;
 use tokio::time::sleep;
 
@@ -41,7 +44,7 @@ async fn reserve(sequence: &Sequence) -> Result<i64, Error> {
 
 /// Reserves one ID like a command.
 async fn alloc(store: StoreHandle, name: &str) -> Result<i64, Error> {
-    reserve(&Sequence::open(&store, name).await?).await
+    reserve(&open_sequence(&store, name).await?).await
 }
 
 impl Cluster {
@@ -94,7 +97,7 @@ impl Cluster {
     }
 
     async fn recover(&self, options: RecoveryOptions) -> Result<(), Error> {
-        Recovery::new(&Catalog::new(&self.connect()), options).execute().await
+        RecoveryRun::new(&Catalog::new(&self.connect()), options).execute().await
     }
 
     fn snapshot(&self, node: usize) -> Tables {

@@ -1,7 +1,7 @@
 //! What operators and starting servers can do while one replica is down (S37).
 
-use lamport_seq::__private::admin;
-use lamport_seq::{Advance, PerKeySequence, StopCause};
+use lamport_seq::__private::{admin, open_per_key};
+use lamport_seq::{Advance, StopCause};
 use test_support::{SharedBuffer, assert_contains, assert_matches};
 
 use super::*;
@@ -34,7 +34,7 @@ async fn s37_inspecting_a_lagging_quorum_stops_nothing() {
     let store = cluster.connect_from(&host);
     let catalog = Catalog::new(&store);
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
-    let ticket = async || PerKeySequence::open(&store, "tickets").await?.next_id("a").await;
+    let ticket = async || open_per_key(&store, "tickets").await?.next_id("a").await;
     let old = cluster.snapshot(0);
     assert_eq!(ticket().await.unwrap(), 1);
     assert_eq!(cluster.alloc("orders").await.unwrap(), 2);

@@ -1,5 +1,6 @@
 //! Quorum reads open a healthy sequence, and no other (S40).
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::StopCause;
 use test_support::outage::Databases;
 use test_support::{assert_matches, stop_cause};
@@ -37,7 +38,7 @@ async fn s40_a_row_behind_its_watermark_is_not_opened() {
     cluster.alloc("orders").await.unwrap();
     cluster.damage_all(|tables| tables.timestamps.clone_from(&snapshot.timestamps));
 
-    let opened = Sequence::open(&cluster.connect(), "orders").await;
+    let opened = open_sequence(&cluster.connect(), "orders").await;
     assert_matches!(stop_cause(opened), StopCause::RolledBack { .. });
 }
 
@@ -48,7 +49,7 @@ async fn s40_a_row_with_another_identity_is_not_opened() {
         tables.creations.insert(name("orders"), (u64::MAX, Uuid::max()));
     });
 
-    let opened = Sequence::open(&cluster.connect(), "orders").await;
+    let opened = open_sequence(&cluster.connect(), "orders").await;
     assert_matches!(stop_cause(opened), StopCause::Recreated { .. });
 }
 
@@ -60,6 +61,6 @@ async fn s40_opening_repairs_a_lost_widening() {
     Catalog::new(&connect()).alter("pins", None, Some(9_999_999)).await.unwrap();
     cluster.restore(&snapshot);
 
-    let pins = Sequence::open(&connect(), "pins").await.unwrap();
+    let pins = open_sequence(&connect(), "pins").await.unwrap();
     assert_eq!(pins.definition().max_value(), 9_999_999);
 }

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::store::{NodeStatus, Nodes, Silence};
 use lamport_seq::SequenceName;
-use lamport_seq::store::{NodeStatus, Nodes, Silence};
 
 use super::cluster::State;
 

@@ -1,5 +1,6 @@
 //! What does and what does not stop every sequence (S39).
 
+use lamport_seq::__private::{CatalogExt as _, open_sequence};
 use lamport_seq::{Advance, StopCause};
 use test_support::{assert_contains, assert_matches, stop_cause};
 use tokio::time::timeout;
@@ -139,7 +140,7 @@ async fn s39_a_loss_beyond_the_skip_stops_every_sequence() {
     let cluster = Cluster::start().await;
     let host = MemoryStore::new();
     let snapshot = cluster.snapshot(0);
-    let orders = Sequence::open(&cluster.connect_from(&host), "orders").await.unwrap();
+    let orders = open_sequence(&cluster.connect_from(&host), "orders").await.unwrap();
     orders.reserve(1_200_000).await.unwrap();
     drop(orders);
 
@@ -213,7 +214,7 @@ async fn s39_a_gap_still_needs_consent_and_complete_evidence_avoids_it() {
     );
     assert_stopped_for_restore(&cluster, "invoices").await;
 
-    let recovery = Recovery::new(&catalog, RecoveryOptions::default().complete(true));
+    let recovery = RecoveryRun::new(&catalog, RecoveryOptions::default().complete(true));
     recovery.only([name("orders")]).execute().await.unwrap();
     assert_eq!(cluster.alloc("invoices").await.unwrap(), 1);
 }
@@ -245,7 +246,7 @@ async fn s39_a_second_witness_does_not_stop_the_recovered_sequences_again() {
     sleep(MINUTE).await;
 
     let options = RecoveryOptions::default().complete(true);
-    let recovery = Recovery::new(&Catalog::new(&cluster.connect()), options);
+    let recovery = RecoveryRun::new(&Catalog::new(&cluster.connect()), options);
     recovery.only([name("orders")]).execute().await.unwrap();
     sleep(MINUTE).await;
     assert_eq!(cluster.alloc("pins").await.unwrap(), 2);

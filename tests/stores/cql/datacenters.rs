@@ -1,9 +1,9 @@
 //! A cluster whose second datacenter holds no replicas, or cannot be reached.
 
+use lamport_seq::__private::store::{ClusterBackend as _, Nodes};
 use lamport_seq::Error;
-use lamport_seq::store::ClusterBackend as _;
+use lamport_seq::store::Store as _;
 use lamport_seq::store::cql::{CqlStore, Schema};
-use lamport_seq::store::{Nodes, Store as _};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, MockNode, Running, collection};
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::store::ClusterBackend as _;
+use lamport_seq::__private::store::{ClusterBackend as _, Nodes, Silence};
+use lamport_seq::store::Store;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::{Nodes, Silence, Store};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, MockNode, Running, collection, host_id};
 

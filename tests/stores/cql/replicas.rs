@@ -1,6 +1,6 @@
 //! Reads at consistency `ALL`, which fail while a replica is down (S37).
 
-use lamport_seq::store::ClusterBackend as _;
+use lamport_seq::__private::store::ClusterBackend as _;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use test_support::mock_cql::bigint;
 

@@ -3,8 +3,9 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use lamport_seq::__private::open_sequence;
+use lamport_seq::StoreHandle;
 use lamport_seq::store::StoreErrorKind::Gone;
-use lamport_seq::{Sequence, StoreHandle};
 
 use super::*;
 
@@ -142,10 +143,8 @@ async fn stop_hints_explain_how_to_fix_the_file() {
         let (_directory, store) = crate::new_file().await;
         let path = store.path().to_owned();
         let store = StoreHandle::new(store);
-        let sequence = Sequence::open(&store, "orders")
-            .create_if_missing(Definition::default())
-            .await
-            .unwrap();
+        let sequence =
+            open_sequence(&store, "orders").create_if_missing(Definition::default()).await.unwrap();
         tamper(&path);
         let error = sequence.next_id().await.unwrap_err();
         assert!(error.stop().is_some(), "{error:?}");

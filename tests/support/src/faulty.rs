@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures::future::join_all;
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::{
     Change, Listed, Record, RecordPage, Records, Row, Store, StoreError, StoreErrorKind,
     StoreFuture, Swapped,
@@ -386,7 +387,7 @@ pub fn orders() -> SequenceName {
 
 /// Returns a builder for `orders` with blocks of ten and no prefetching, creating it if missing.
 pub fn tens(store: &StoreHandle) -> SequenceBuilder {
-    Sequence::open(store, "orders")
+    open_sequence(store, "orders")
         .block_size(10)
         .prefetch(false)
         .timeout(Duration::from_secs(2))

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::store::{ClusterBackend, Nodes, ProtectionNote, Replicas, WaitingList};
 use lamport_seq::store::{
-    Change, Cluster, ClusterBackend, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices,
-    ProtectionNote, Records, Replicas, Row, Store, StoreError, StoreFuture, StoreIdentity, Swapped,
-    WaitingList, WatermarkStore,
+    Change, Cluster, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store,
+    StoreError, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;

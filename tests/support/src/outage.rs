@@ -5,11 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use lamport_seq::__private::{Claim, Claimed, Claims};
 use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{
-    Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, Upkeep,
-    WatermarkOptions, WatermarkStore,
+    Change, Claim, Claimed, Claims, DurableWatermark, Row, Store, StoreError, StoreErrorKind,
+    StoreFuture, Swapped, Upkeep, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, SequenceName, StoreHandle};

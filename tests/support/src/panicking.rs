@@ -2,13 +2,15 @@
 
 use std::sync::{Arc, Mutex};
 
+use lamport_seq::__private::simulation::{Entropy, OsEntropy};
+use lamport_seq::__private::store::{NodeStatus, Nodes};
 use lamport_seq::__private::{BoxFuture, lock};
 use lamport_seq::SequenceName;
 use lamport_seq::store::{
-    Change, DurableWatermark, LeaseChange, Listed, NodeStatus, Nodes, Notices, Records, Row, Store,
-    StoreFuture, Swapped, WatermarkStore,
+    Change, DurableWatermark, LeaseChange, Listed, Notices, Records, Row, Store, StoreFuture,
+    Swapped, WatermarkStore,
 };
-use lamport_seq::testing::{Entropy, MemoryStore, OsEntropy};
+use lamport_seq::testing::MemoryStore;
 use tokio::time::Instant;
 use tracing::Level;
 use tracing::subscriber::DefaultGuard;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle};
+use lamport_seq::__private::{CatalogExt as _, open_per_key};
+use lamport_seq::{Catalog, Definition, StoreHandle};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -22,7 +23,7 @@ pub async fn check_store(store: &StoreHandle) {
         catalog.create_per_key(name, Definition::default()).await.unwrap();
         names.push(name.to_owned());
         for number in 1..=2 {
-            let client = PerKeySequence::open(&store.fresh(), name).await.unwrap();
+            let client = open_per_key(&store.fresh(), name).await.unwrap();
             let numbers = try_join_all(keys.iter().map(|key| client.next_id(key))).await;
             assert_eq!(numbers.unwrap(), [number; KEYS]);
         }

@@ -1,7 +1,7 @@
 //! Fuzzes the history checker with input appended to a valid header.
 #![no_main]
 
-use lamport_seq::history::{Options, Source, check};
+use lamport_seq::__private::history::{Options, Source, check};
 
 const HEADER: &str = concat!(
     r#"{"process":{"format":1,"client":"a","run":"00000000-0000-0000-0000-000000000001","#,

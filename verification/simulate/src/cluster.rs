@@ -4,15 +4,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use crate::{NodeView, SimulatedClock, SimulatedStore};
 use lamport_seq::__private::lock;
-use lamport_seq::__private::simulation::NodeView;
-use lamport_seq::store::{NodeStatus, Nodes, Silence};
-use lamport_seq::testing::simulation::SimulatedStore;
-use lamport_seq::testing::{Clock as _, MemoryStore, SimulatedClock};
+use lamport_seq::__private::simulation::Clock as _;
+use lamport_seq::__private::store::{NodeStatus, Nodes, Silence};
+use lamport_seq::testing::MemoryStore;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
-
-use crate::rng::ChanceExt as _;
 
 pub(crate) const NODES: usize = 3;
 /// How often the store's contents are saved as a state that a crash can return to.

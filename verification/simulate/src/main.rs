@@ -13,8 +13,7 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, keys, leases, rollbacks};
-use lamport_seq_simulate::{Run, claims, crashes};
+use lamport_seq_simulate::{Run, claims, crashes, keys, leases, rollbacks, sequences};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -96,7 +95,7 @@ fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
         return (!run.is_clean()).then(|| run.to_string());
     }
 
-    let run = simulation::run(seed);
+    let run = sequences::run(seed);
     let summary = &run.report.summary;
     totals.add([
         ("generators", summary.generators),

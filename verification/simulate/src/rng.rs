@@ -1,29 +1,55 @@
-//! Random values beyond the numbers that [`Chance`] offers.
+//! The single source of randomness in a simulation.
 
 use std::ops::RangeInclusive;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lamport_seq::testing::simulation::Chance;
+use lamport_seq::__private::lock;
+use lamport_seq::__private::simulation::Entropy;
 use uuid::Uuid;
 
-pub(crate) trait ChanceExt {
-    fn choose<'a, T>(&self, list: &'a [T]) -> Option<&'a T>;
-    fn millis(&self, range: RangeInclusive<u64>) -> Duration;
-    fn uuid(&self) -> Uuid;
-}
+/// A seeded, deterministic random number generator. Clones share its state.
+#[derive(Clone, Debug)]
+#[doc(alias = "SeededRng")]
+pub struct Chance(Arc<Mutex<fastrand::Rng>>);
 
-impl ChanceExt for Chance {
-    fn choose<'a, T>(&self, list: &'a [T]) -> Option<&'a T> {
-        let end = list.len().checked_sub(1)?;
-        list.get(usize::try_from(self.number(0..=end as u64)).ok()?)
+impl Chance {
+    /// Creates a generator from `seed`.
+    pub fn new(seed: u64) -> Self {
+        Self(Arc::new(Mutex::new(fastrand::Rng::with_seed(seed))))
     }
 
-    fn millis(&self, range: RangeInclusive<u64>) -> Duration {
+    fn draw<T>(&self, draw: impl FnOnce(&mut fastrand::Rng) -> T) -> T {
+        draw(&mut lock(&self.0))
+    }
+
+    /// Returns a uniformly distributed number in `range`.
+    pub fn number(&self, range: RangeInclusive<u64>) -> u64 {
+        self.draw(|rng| rng.u64(range))
+    }
+
+    /// Returns `true` with a probability of `per_mille` / 1000.
+    pub fn happens(&self, per_mille: u32) -> bool {
+        self.draw(|rng| rng.u32(0..1000)) < per_mille
+    }
+
+    pub(super) fn choose<'a, T>(&self, list: &'a [T]) -> Option<&'a T> {
+        self.draw(|rng| rng.choice(list))
+    }
+
+    pub(super) fn millis(&self, range: RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.number(range))
     }
 
-    fn uuid(&self) -> Uuid {
-        let half = || u128::from(self.number(0..=u64::MAX));
-        uuid::Builder::from_custom_bytes(((half() << 64) | half()).to_le_bytes()).into_uuid()
+    pub(super) fn uuid(&self) -> Uuid {
+        let bytes = self.draw(|rng| rng.u128(..)).to_le_bytes();
+        uuid::Builder::from_custom_bytes(bytes).into_uuid()
+    }
+}
+
+impl Entropy for Chance {
+    fn fill(&self, bytes: &mut [u8]) -> Result<(), String> {
+        self.draw(|rng| rng.fill(bytes));
+        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lamport_seq::history::Fault;
+use lamport_seq::__private::history::Fault;
 
 /// Each fault kind must occur once per this interval, and at least once per run.
 const MAX_INTERVAL: Duration = Duration::from_secs(200);

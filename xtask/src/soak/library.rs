@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::thread::sleep;
 
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 use lamport_seq::{Client, Error};
 
 use super::client_kind::{BLOCK_SIZE, CALL_INTERVAL};

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 
 use super::fault::FaultKind;
 use super::plan::{Plan, Step, Target};

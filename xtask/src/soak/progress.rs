@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use lamport_seq::history::event::Event;
+use lamport_seq::__private::history::event::Event;
 
 use super::nemesis::HealedFault;
 

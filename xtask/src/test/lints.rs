@@ -9,7 +9,7 @@ use crate::{cargo, paths, step};
 
 /// Library features that must each compile without warnings on their own.
 const FEATURES: [&str; 8] =
-    ["", "cassandra", "mysql", "postgres", "sqlite", "testing", "history", "metrics"];
+    ["", "cassandra", "mysql", "postgres", "sqlite", "testing", "__history", "metrics"];
 
 /// The verification crates, whose documentation may cite safety rules.
 const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];

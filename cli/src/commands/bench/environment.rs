@@ -2,6 +2,7 @@
 
 use std::time::SystemTime;
 
+use lamport_seq::__private::StoreHandleExt as _;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq_bench::{Fact, cluster, machine};
 

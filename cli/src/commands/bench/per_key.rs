@@ -1,6 +1,7 @@
 //! `lseq bench --per-key`
 
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::__private::{StoreHandleExt as _, admin};
+use lamport_seq::recovery::Declaration;
 use lamport_seq_bench::{KeyPlan, Plan};
 
 use super::{PROGRESS, check_ids, check_issued, explain, facts, print, threads};

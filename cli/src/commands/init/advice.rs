@@ -4,7 +4,8 @@
 //! skipping ahead after a crash (`Skip`), or a watermark store (`Independent`).
 
 use lamport_seq::__private::settings::Settings;
-use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::__private::{Suggestion, admin};
+use lamport_seq::recovery::Declaration;
 use lamport_seq_doctor::{Finding, Level};
 
 use super::protection::Request;

@@ -1,7 +1,8 @@
 //! The advice with which `lseq init` ends.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::admin::Reconciled;
-use lamport_seq::__private::{Declaration, Suggestion};
+use lamport_seq::recovery::Declaration;
 
 use super::Found;
 use super::protection::Request;

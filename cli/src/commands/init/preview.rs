@@ -3,8 +3,9 @@
 //! The *protection*, or `Declaration`, is how clients deal with lost writes. With `Skip` they skip
 //! ahead after a crash, and with `Independent` they rely on a watermark store.
 
+use lamport_seq::__private::admin;
 use lamport_seq::__private::settings::Settings;
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::recovery::Declaration;
 
 use super::protection::{self, Request};
 use crate::connection::IfMissing;

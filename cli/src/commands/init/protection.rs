@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use lamport_seq::__private::admin::{self, Former, Reconciled};
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
-use lamport_seq::__private::text;
+use lamport_seq::__private::{StoreHandleExt as _, text};
 use lamport_seq::recovery::Declaration;
 use lamport_seq::store::WatermarkStore;
 use lamport_seq::store::cql::CqlOptions;

@@ -5,11 +5,15 @@
 
 use std::sync::Arc;
 
+use lamport_seq::__private::recovery::holds_evidence;
 use lamport_seq::__private::settings::Independent;
-use lamport_seq::__private::{Declaration, admin, text};
-use lamport_seq::store::sql::{OtherSchemas, SqlWatermarks};
+use lamport_seq::__private::sql::OtherSchemas;
+use lamport_seq::__private::sql::SqlWatermarksExt as _;
+use lamport_seq::__private::{StoreHandleExt as _, admin, text};
+use lamport_seq::Error;
+use lamport_seq::recovery::Declaration;
+use lamport_seq::store::sql::SqlWatermarks;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
-use lamport_seq::{Error, recovery};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
@@ -45,7 +49,7 @@ impl Table {
     pub(super) fn find_for_store(&mut self, connection: &Connection) -> anyhow::Result<()> {
         let catalog = connection.client().catalog();
         let holds_evidence =
-            |table: Arc<SqlWatermarks>| connection.wait(recovery::holds_evidence(&catalog, table));
+            |table: Arc<SqlWatermarks>| connection.wait(holds_evidence(&catalog, table));
         if self.others.names.is_empty() || (self.exists && holds_evidence(self.database.clone())?) {
             return Ok(());
         }

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::ScannedColumn;
-use lamport_seq::recovery::{KeyValues, Source};
+use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanSummary, scan, scan_keys};
+use lamport_seq::__private::recovery::KeyValues;
+use lamport_seq::recovery::Source;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanSummary, scan, scan_keys};
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, SequenceName};
 use tokio::task::block_in_place;

@@ -3,8 +3,9 @@
 //! Such a run has found no lost writes, so its report leaves out the evidence and the advice that
 //! concern a restore.
 
+use lamport_seq::__private::recovery::{Concern, Plan, Target};
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::recovery::{Action, Concern, Plan, Source, Target};
+use lamport_seq::recovery::{Action, Source};
 
 use super::Run;
 use super::args::Args;

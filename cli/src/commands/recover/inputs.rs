@@ -5,9 +5,10 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, Source};
+use lamport_seq::__private::cql::scan::Column;
+use lamport_seq::__private::recovery::{Input, KeyValues};
+use lamport_seq::recovery::{RecoveryOptions, SavedSequence, Source};
 use lamport_seq::store::StoreError;
-use lamport_seq::store::cql::scan::Column;
 use lamport_seq::{Definition, Error, SequenceName};
 #[cfg(feature = "migrate")]
 use lamport_seq_migrate::{__private::source_ends, Plan};

@@ -15,7 +15,8 @@ mod summary;
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::{Action, Evidence, Plan, Recovery, Source};
+use lamport_seq::__private::recovery::{Evidence, Plan, RecoveryRun};
+use lamport_seq::recovery::{Action, Source};
 use lamport_seq::store::StoreError;
 use lamport_seq::{Error, Key, SequenceName};
 
@@ -59,7 +60,7 @@ impl Args {
         };
 
         let options = options.omit_dropped_records();
-        let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
+        let mut recovery = RecoveryRun::with_input(&catalog, options, inputs).only(names.clone());
         let mut result = if self.publish {
             connection.wait(recovery.publish())
         } else if self.execute {
@@ -100,7 +101,7 @@ struct Run<'a> {
     context: &'a Context,
     connection: &'a Connection,
     names: BTreeSet<SequenceName>,
-    recovery: Recovery<Inputs<'a>>,
+    recovery: RecoveryRun<Inputs<'a>>,
     /// Whether the run only continues the IDs of existing tables, and has found no lost writes.
     continues_tables: bool,
 }

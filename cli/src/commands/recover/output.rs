@@ -6,8 +6,9 @@
 //! prevents the recovery. To *publish* is to copy this host's evidence to the store.
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::recovery::{Concern, Plan};
 use lamport_seq::__private::text::{one_line, visible_name};
-use lamport_seq::recovery::{Action, Concern, Plan, Source};
+use lamport_seq::recovery::{Action, Source};
 use serde_json::{Value, json};
 
 use crate::context::Context;

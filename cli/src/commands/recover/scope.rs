@@ -4,7 +4,8 @@
 use std::io::{self, IsTerminal};
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::{Action, Concern, Plan, Source};
+use lamport_seq::__private::recovery::{Concern, Plan};
+use lamport_seq::recovery::{Action, Source};
 
 use super::Run;
 use super::summary::may_lack_evidence;

@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::recovery::{Action, Plan};
+use lamport_seq::__private::recovery::Plan;
+use lamport_seq::recovery::Action;
 
 use super::Run;
 use crate::exit::Exit;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::{Suggestion, admin};
+use lamport_seq::__private::{StoreHandleExt as _, Suggestion, admin};
 use lamport_seq::SequenceName;
 use serde_json::{Value, json};
 use tokio::time::timeout;

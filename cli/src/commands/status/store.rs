@@ -3,8 +3,10 @@
 //!
 //! The descriptions summarize `docs/guarantee.md`, and must never promise more than that page.
 
-use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::__private::cql::CqlStoreExt as _;
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::Error;
+use lamport_seq::recovery::Declaration;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::store::cql::CqlStore;
 use serde_json::{Value, json};

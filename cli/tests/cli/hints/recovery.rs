@@ -1,7 +1,7 @@
 //! Cases in which a SQLite store has lost data.
 
-use lamport_seq::__private::Suggestion;
-use lamport_seq::{Definition, Sequence, StoreHandle};
+use lamport_seq::__private::{Suggestion, connect_store, open_sequence};
+use lamport_seq::Definition;
 
 use super::{Case, NAME, fail, next, succeed, used};
 use crate::env::TestEnv;
@@ -127,8 +127,8 @@ pub(super) fn application_is_ahead(case: &Case) {
     let env = used("");
     let error = tokio::runtime::Runtime::new().unwrap().block_on(async {
         let store =
-            StoreHandle::connect(format!("sqlite:{}", env.path("ids.db").display())).await.unwrap();
-        Sequence::open(&store, NAME).not_below(50).await.unwrap_err()
+            connect_store(format!("sqlite:{}", env.path("ids.db").display())).await.unwrap();
+        open_sequence(&store, NAME).not_below(50).await.unwrap_err()
     });
     let recover = Suggestion::RecoverAbove { name: NAME, above: Some(50) };
     case.recover(&env, &error.hint().unwrap(), recover, &[]);

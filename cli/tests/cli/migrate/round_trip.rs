@@ -5,8 +5,9 @@ use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{TryRecvError, channel};
 
+use lamport_seq::__private::open_sequence;
+use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
-use lamport_seq::{Sequence, StoreHandle};
 use tokio::runtime::Builder;
 
 use super::server::{Database, Session};
@@ -30,7 +31,7 @@ fn application() {
         let options = CqlOptions::from_url(&std::env::var("LSEQ_STORE").unwrap()).unwrap();
         let store = CqlStore::connect(options).await.unwrap();
         let session = store.session().clone();
-        let orders = Sequence::open(&StoreHandle::new(store), "orders").await.unwrap();
+        let orders = open_sequence(&StoreHandle::new(store), "orders").await.unwrap();
         let insert = format!("INSERT INTO {table} (id, what) VALUES (?, 1)");
         let insert = session.prepare(insert).await.unwrap();
         let mut log = File::create(format!("{}.ids", std::process::id())).unwrap();

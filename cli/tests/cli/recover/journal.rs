@@ -374,7 +374,7 @@ fn real_time_server_tells_a_recovery_on_another_host_of_a_lost_drop() {
     env.ok(&on("a", "drop orders --yes"));
     wait_until("the server stops", || client.request("INCR orders").starts_with('-'));
     // The notice of the drop itself must not be what makes the server publish.
-    std::thread::sleep(2 * lamport_seq::Follower::INTERVAL);
+    std::thread::sleep(2 * lamport_seq::__private::Follower::INTERVAL);
     restore(&env);
     env.ok(&on("b", &format!("{RECOVER} orders --wait 5s")));
     assert!(env.ok(&on("b", "status orders --json")).contains(r#""retired":true"#));

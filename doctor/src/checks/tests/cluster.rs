@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lamport_seq::__private::Declaration;
 use lamport_seq::__private::server::{Distribution, Version};
 use lamport_seq::Definition;
+use lamport_seq::recovery::Declaration;
 
 use super::{DAY, NOW, SECOND, denied, healthy, node};
 use crate::facts::{Facts, Permission, Repair, Unreadable};

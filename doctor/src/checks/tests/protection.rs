@@ -1,8 +1,8 @@
 //! Stores that declare a protection.
 
-use lamport_seq::__private::Declaration;
 use lamport_seq::__private::server::Distribution;
 use lamport_seq::Definition;
+use lamport_seq::recovery::Declaration;
 
 use super::healthy;
 use crate::facts::{Facts, Unreadable, Unrecorded};

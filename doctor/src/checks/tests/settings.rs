@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::Declaration;
+use lamport_seq::recovery::Declaration;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, StoreHandle};
 use tokio::time::Instant;

@@ -1,6 +1,7 @@
 //! ID allocation over HTTP.
 
-use lamport_seq::{Catalog, Definition, Sequence};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 use serde_json::json;
 use test_support::faulty::{Fault, FaultyStore};
@@ -152,7 +153,7 @@ async fn invalid_count_is_rejected_without_allocating() {
         assert_eq!(response.status, 400, "a bad query must not default to one ID: {query}");
         assert!(response.problem().contains(message), "{response:?}");
     }
-    let orders = Sequence::open(&running.store, "orders").await.unwrap();
+    let orders = open_sequence(&running.store, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 1);
     running.stop().await;
 }

@@ -1,6 +1,6 @@
 //! Malformed, oversized and slow requests.
 
-use lamport_seq::Sequence;
+use lamport_seq::__private::open_sequence;
 use lamport_seq_serve::Options;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -58,7 +58,7 @@ async fn request_body_is_rejected_without_allocating() {
         assert_eq!(response.status, 400, "{body}");
         assert!(response.problem().contains("?count=5"), "{response:?}");
     }
-    let orders = Sequence::open(&running.store, "orders").await.unwrap();
+    let orders = open_sequence(&running.store, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 1);
     for body in ["Content-Length: 0\r\n", "Transfer-Encoding: chunked\r\n\r\n0\r\n"] {
         let response = fetch(running.http, "POST /v1/sequences/orders/ids", body).await;
@@ -99,7 +99,7 @@ async fn client_that_does_not_read_times_out() {
     let request = "POST /v1/sequences/orders/ids?count=10000 HTTP/1.1\r\nHost: a\r\n\r\n";
     // The responses are much larger than the socket buffers.
     client.write_all(request.repeat(200).as_bytes()).await.unwrap();
-    let orders = Sequence::open(&running.store, "orders").await.unwrap();
+    let orders = open_sequence(&running.store, "orders").await.unwrap();
     tokio::time::sleep(std::time::Duration::from_secs(11)).await;
     let mut responses = Vec::new();
     let _ = client.read_to_end(&mut responses).await;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use lamport_seq::{Definition, PerKeySequence, Sequence};
+use lamport_seq::__private::{open_per_key, open_sequence};
+use lamport_seq::Definition;
 use lamport_seq_serve::Options;
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Up};
@@ -16,7 +17,7 @@ async fn start(databases: &Databases) -> TestServer {
     let (catalog, builder) = (databases.catalog(), Definition::builder);
     catalog.create("invoices", builder().strict(true).build().unwrap()).await.unwrap();
     catalog.create("new", Definition::default()).await.unwrap();
-    let orders = Sequence::open(&databases.handle(), "orders");
+    let orders = open_sequence(&databases.handle(), "orders");
     orders.create_if_missing(Definition::default()).await.unwrap().reserve(1).await.unwrap();
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
     let (ahead, wait) = (Duration::from_secs(3600), Duration::from_secs(1));
@@ -64,9 +65,9 @@ async fn real_time_deployment_checks_see_the_reservations_of_others_in_either_da
         let (server, other) = (start(&databases).await, databases.handle());
         let get = async |path| fetch(server.http, &format!("GET /v1/sequences/{path}"), "").await;
         assert!(get("orders").await.json()["stale"].is_null());
-        PerKeySequence::open(&other, "tickets").await.unwrap().next_id("a").await.unwrap();
-        Sequence::open(&other, "invoices").await.unwrap().reserve(7).await.unwrap();
-        Sequence::open(&other, "orders").await.unwrap().reserve(100).await.unwrap();
+        open_per_key(&other, "tickets").await.unwrap().next_id("a").await.unwrap();
+        open_sequence(&other, "invoices").await.unwrap().reserve(7).await.unwrap();
+        open_sequence(&other, "orders").await.unwrap().reserve(100).await.unwrap();
         databases.set(store, independent);
         for (path, last) in [("orders", "5501"), ("invoices", "7"), ("tickets?key=a", "1")] {
             let state = get(path).await.json();

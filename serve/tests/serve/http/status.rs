@@ -1,7 +1,8 @@
 //! Metrics, the status page and its JSON endpoint.
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::store::sqlite::SqliteStore;
-use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
+use lamport_seq::{Catalog, Definition, StoreHandle};
 use lamport_seq_serve::Options;
 use serde_json::json;
 use test_support::faulty::FaultyStore;
@@ -67,7 +68,7 @@ async fn status_combines_stored_state_and_local_statistics() {
     let catalog = Catalog::new(&running.store);
     let small = Definition::builder().max_value(10).build().unwrap();
     catalog.create("a", small).await.unwrap();
-    let other = Sequence::open(&running.store, "a").await.unwrap();
+    let other = open_sequence(&running.store, "a").await.unwrap();
     other.next_ids(10).await.unwrap();
     fetch(running.http, "POST /v1/sequences/orders/ids?count=7", "").await;
     let status = fetch(running.http, "GET /v1/sequences", "").await.json();
@@ -90,7 +91,7 @@ async fn status_includes_doctor_findings() {
     let store = SqliteStore::open(&directory.path().join("ids.db")).await.unwrap();
     let running = TestServer::with_store(StoreHandle::new(store), Options::default()).await;
     running.create("a", Definition::builder().max_value(10)).await;
-    Sequence::open(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();
+    open_sequence(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();
     let doctor = loop {
         let status = fetch(running.http, "GET /v1/sequences", "").await.json();
         if !status["doctor"].is_null() {
@@ -160,7 +161,7 @@ async fn metrics_show_sequences_that_other_clients_have_filled() {
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
     assert_eq!(fetch(running.http, "POST /v1/sequences/idle/ids", "").await.status, 200);
     for name in ["idle", "unopened"] {
-        let other = Sequence::open(&running.store.fresh(), name).max_jump(9_350).await.unwrap();
+        let other = open_sequence(&running.store.fresh(), name).max_jump(9_350).await.unwrap();
         other.reserve(9_350).await.unwrap();
     }
     let metrics = fetch(running.http, "GET /metrics", "").await.body;

@@ -48,23 +48,6 @@ const CONCURRENCY: usize = 32;
 /// An idle follower sends at most three reads per round, regardless of the number of sequences.
 /// Store failures are logged and retried; buffered IDs are still issued in the meantime. Use one
 /// follower per handle.
-///
-/// # Examples
-///
-/// ```no_run
-/// use lamport_seq::{Follower, Sequence, StoreHandle};
-///
-/// # async fn example(store: StoreHandle) -> Result<(), lamport_seq::Error> {
-/// tokio::spawn(Follower::new(&store).await.run());
-/// let mut orders = Sequence::open(&store, "orders").await?;
-/// // Before each use:
-/// if orders.can_reopen() {
-///     orders = Sequence::open(&store, "orders").await?;
-/// }
-/// let id = orders.next_id().await?;
-/// # Ok(())
-/// # }
-/// ```
 #[must_use = "a follower does nothing unless it is run or polled"]
 pub struct Follower {
     pub(crate) store: StoreHandle,

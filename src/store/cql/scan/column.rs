@@ -62,7 +62,6 @@ impl Column {
     }
 
     /// Fails if the cluster's schema would make a scan fail. Reads no row of the table.
-    #[doc(hidden)]
     pub fn check(&self, session: &Arc<Session>, options: ScanOptions) -> StoreFuture<'_, ()> {
         let reader = Reader::new(session.clone(), self, options);
         Box::pin(async move { reader.await.map(drop) })

@@ -20,7 +20,6 @@ pub struct ScanSummary {
     /// The largest ID, if there is one.
     pub max: Option<i64>,
     /// The type of the column.
-    #[doc(hidden)]
     pub column_type: ColumnType,
 }
 

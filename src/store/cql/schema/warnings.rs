@@ -12,9 +12,9 @@ use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
 use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
 use crate::server::{Product, Server, Support};
-use crate::store::cql::CqlStore;
 use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::{Tables, quoted};
+use crate::store::cql::{CqlStore, CqlStoreExt as _};
 use crate::store::{StoreError, refused};
 
 /// The fewest replicas that still have a majority when one of them is down.

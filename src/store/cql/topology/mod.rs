@@ -28,6 +28,7 @@ use super::executor::Executor;
 use super::{CqlOptions, CqlStore, connection};
 use crate::error::Error;
 use crate::runtime::lock;
+use crate::store::cql::CqlStoreExt as _;
 use crate::store::{Nodes, StoreError};
 
 /// How long a topology lasts if the driver's metadata stays the same. The driver normally replaces

@@ -6,7 +6,7 @@ mod simulation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use lamport_seq::store::Ring;
+use lamport_seq::__private::store::Ring;
 use uuid::Uuid;
 
 use super::*;

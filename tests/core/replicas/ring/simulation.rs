@@ -166,7 +166,7 @@ fn simulate_all(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         println!("seed {seed}");
         // A runtime of its own ends the tasks of each run.
-        let counts = lamport_seq::__private::simulation::in_virtual_time(simulate(seed));
+        let counts = lamport_seq_simulate::in_virtual_time(simulate(seed));
         skipped += counts.0;
         spared += counts.1;
     }

@@ -7,8 +7,9 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use lamport_seq::__private::open_sequence;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Definition, Error, Sequence, StoreHandle};
+use lamport_seq::{Definition, Error, StoreHandle};
 use tokio::time::sleep;
 
 /// The load profile as pairs of IDs per second and duration in minutes.
@@ -30,7 +31,7 @@ async fn main() -> Result<(), Error> {
 
 async fn run() -> Result<Vec<Sample>, Error> {
     let store = StoreHandle::new(MemoryStore::new());
-    let sequence = Sequence::open(&store, "s").create_if_missing(Definition::default()).await?;
+    let sequence = open_sequence(&store, "s").create_if_missing(Definition::default()).await?;
     let mut seconds = Vec::new();
     for (demand, minutes) in DEMAND {
         for _ in 0..minutes * 60 {

@@ -2,12 +2,9 @@
 
 use std::sync::Mutex;
 
+use crate::{Chance, Servers, SimulatedStore};
 use lamport_seq::__private::lock;
-use lamport_seq::__private::simulation::Servers;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::{Chance, SimulatedStore};
-
-use crate::rng::ChanceExt as _;
 
 pub(super) struct Database {
     pub(super) network: SimulatedStore,

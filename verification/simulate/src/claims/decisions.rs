@@ -6,7 +6,6 @@ use lamport_seq::{Advance, Definition, Error};
 
 use super::process::{Process, Role};
 use super::{Counter, Scenario};
-use crate::rng::ChanceExt as _;
 
 const REFUNDS: Counter = ("refunds", None);
 

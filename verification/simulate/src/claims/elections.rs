@@ -7,7 +7,6 @@ use tokio::time::sleep;
 use super::nemesis::SETTLING_TIME;
 use super::process::{Process, Role};
 use super::{PER_KEY, STRICT, Scenario};
-use crate::rng::ChanceExt as _;
 
 const SERVERS: usize = 3;
 

@@ -20,13 +20,12 @@ mod process;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::{Chance, in_virtual_time};
 use futures::future::{join, join_all};
 use lamport_seq::__private::admin;
-use lamport_seq::__private::simulation::in_virtual_time;
+use lamport_seq::__private::store::NodeStatus;
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::NodeStatus;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{Catalog, Definition, Error};
 use tokio::time::{sleep, timeout};
 
@@ -35,7 +34,6 @@ use self::monitor::Monitor;
 use self::process::{Process, Role};
 use crate::Run;
 use crate::cluster::Cluster;
-use crate::rng::ChanceExt as _;
 
 /// A sequence, and one of its keys if it has any.
 type Counter = (&'static str, Option<&'static str>);

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use crate::Faults;
 use futures::future::{join, join_all, try_join};
 use lamport_seq::__private::admin;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::Faults;
 use lamport_seq::{Error, SequenceName};
 use tokio::time::{Instant, sleep};
 
@@ -13,7 +13,6 @@ use super::database::Database;
 use super::process::{Process, Role};
 use super::{COUNTERS, Losses, PER_KEY, STRICT, Scenario};
 use crate::cluster::{Cluster, NODES};
-use crate::rng::ChanceExt as _;
 
 /// A server notices a restore and reconciles the databases within this time, and every delayed
 /// request arrives.

@@ -5,18 +5,18 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::simulation::{
-    ConnectionOptions, NodeView, seeded_client, watermark_location,
+use crate::{
+    ConnectionOptions, NodeView, SimulatedClock, SimulatedConnection, SimulatedStore,
+    watermark_location,
 };
+use lamport_seq::__private::simulation::seeded_client;
 use lamport_seq::__private::without_background_work;
 use lamport_seq::store::{Upkeep, WatermarkOptions};
-use lamport_seq::testing::simulation::{SimulatedConnection, SimulatedStore};
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Client, Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::time::{Instant, sleep};
 
 use super::{Counter, DROPPED, STRICT, Scenario};
-use crate::rng::ChanceExt as _;
 
 /// How long a client may go without an ID once the faults have ended.
 const RECOVERY_TIME: Duration = Duration::from_secs(60);

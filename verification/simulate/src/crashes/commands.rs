@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use futures::future::join;
-use lamport_seq::{Advance, Definition, Error, Sequence};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::{Advance, Definition, Error};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::server::{RECOVERY_TIME, connect};
 use super::{BULK, REVIVED, STEADY, Scenario};
-use crate::rng::ChanceExt as _;
 
 /// Runs commands until the faults have ended, and then until one succeeds.
 pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
@@ -36,7 +36,7 @@ pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
 pub(super) async fn import_steadily(scenario: Arc<Scenario>) {
     let Scenario { rng, monitor, .. } = &*scenario;
     let handle = connect(&scenario, None).0;
-    let open = Sequence::open(&handle, STEADY).entropy(Arc::new(rng.clone()));
+    let open = open_sequence(&handle, STEADY).entropy(Arc::new(rng.clone()));
     let Ok(sequence) = open.await else { return };
 
     let count = rng.number(20_000..=150_000);
@@ -75,7 +75,7 @@ async fn allocate(scenario: &Scenario, name: &'static str) -> Result<(), Error> 
     let Scenario { rng, monitor, .. } = scenario;
     let sizes: &[u64] = if name == BULK { &[1, 300_000, 600_000, 2_000_000] } else { &[1, 100] };
     let count = rng.choose(sizes).copied().unwrap_or(1);
-    let open = Sequence::open(&connect(scenario, None).0, name).entropy(Arc::new(rng.clone()));
+    let open = open_sequence(&connect(scenario, None).0, name).entropy(Arc::new(rng.clone()));
     monitor.issued_range(name, open.await?.reserve(count).await?);
     scenario.count(if count > 1_000_000 { "large range" } else { "command" });
     Ok(())

@@ -17,11 +17,12 @@ mod server;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::simulation::{finish, in_virtual_time, is_from_recovery};
+use crate::{Chance, SimulatedStore, finish, in_virtual_time};
+use lamport_seq::__private::simulation::is_from_recovery;
+use lamport_seq::__private::store::NodeStatus;
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{NodeStatus, Row};
+use lamport_seq::store::Row;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::{Chance, SimulatedStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -30,7 +31,6 @@ use self::monitor::Monitor;
 use self::nemesis::Nemesis;
 use crate::Run;
 use crate::cluster::Cluster;
-use crate::rng::ChanceExt as _;
 
 /// Issues IDs from blocks.
 const BUFFERED: &str = "orders";

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::Faults;
 use futures::future::join_all;
 use lamport_seq::SequenceName;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::testing::simulation::Faults;
 use tokio::time::{Instant, sleep};
 
 use super::server::Process;
 use super::{DROPPED, Deployment, STRICT, Scenario};
 use crate::cluster::NODES;
-use crate::rng::ChanceExt as _;
 
 pub(super) struct Nemesis<'a> {
     scenario: &'a Arc<Scenario>,

@@ -3,21 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::{ConnectionOptions, SimulatedClock, SimulatedConnection, finish, watermark_location};
 use futures::future::{join_all, select};
-use lamport_seq::__private::admin;
-use lamport_seq::__private::simulation::{
-    ConnectionOptions, finish, seeded_follower, watermark_location,
-};
+use lamport_seq::__private::simulation::seeded_follower;
+use lamport_seq::__private::{admin, open_per_key, open_sequence};
 use lamport_seq::store::{Upkeep, WatermarkOptions};
-use lamport_seq::testing::simulation::SimulatedConnection;
-use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::{BOUNDED, BUFFERED, DROPPED, Deployment, PER_KEY, STRICT, Scenario};
 use crate::cluster::Routes;
-use crate::rng::ChanceExt as _;
 
 /// How long a caller may go without an ID once the faults have ended.
 pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);
@@ -188,10 +185,10 @@ impl Caller<'_> {
         let entropy = Arc::new(rng.clone());
         let timeout = rng.millis(2_000..=30_000);
         if self.name == PER_KEY {
-            let builder = PerKeySequence::open(self.handle, self.name);
+            let builder = open_per_key(self.handle, self.name);
             return builder.timeout(timeout).entropy(entropy).await.map(Generator::PerKey);
         }
-        let mut builder = Sequence::open(self.handle, self.name).timeout(timeout).entropy(entropy);
+        let mut builder = open_sequence(self.handle, self.name).timeout(timeout).entropy(entropy);
         if self.name != STRICT {
             builder = builder.block_size(rng.number(1..=5));
         }

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 
 use super::check::Call;
 use super::servers::{SERVERS, Servers};

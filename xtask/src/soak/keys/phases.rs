@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use lamport_seq::history::Recorder;
+use lamport_seq::__private::history::Recorder;
 use rustix::process::Signal;
 
 use super::Options;

@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use fastrand::Rng;
+use lamport_seq::__private::open_sequence;
+use lamport_seq::StoreHandle;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Sequence, StoreHandle};
 use lamport_seq_migrate::{
     Change, Cutover, Decisions, Discover, Discovery, Error, Fence, Plan, Planned, Seed, Source,
     SourceOptions, cutover, discover_with, fence, rollback, seed, verify,
@@ -238,7 +239,7 @@ fn manual_entries(plan: &Plan, tables: &[Table], rng: &mut Rng) -> String {
 
 /// Allocates IDs from the target sequence.
 async fn reserve(store: &StoreHandle, planned: &Planned) -> BTreeSet<i64> {
-    let sequence = Sequence::open(store, planned.name.clone()).await.unwrap();
+    let sequence = open_sequence(store, planned.name.clone()).await.unwrap();
     let mut issued = BTreeSet::new();
     for _ in 0..IDS {
         issued.extend(sequence.next_id().await);

@@ -13,10 +13,9 @@ mod urls;
 use std::fs;
 use std::time::Duration;
 
-use lamport_seq::__private::Claim;
 use lamport_seq::SequenceName;
 use lamport_seq::store::sql::SqlWatermarks;
-use lamport_seq::store::{StoreErrorKind, WatermarkStore as _};
+use lamport_seq::store::{Claim, StoreErrorKind, WatermarkStore as _};
 use test_support::assert_contains;
 use test_support::watermarks::{assert_forward_only, assert_keeps_keys, watermark};
 use tokio::net::{TcpListener, TcpStream};

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use lamport_seq::__private::connect_store;
+use lamport_seq::Catalog;
 use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::WatermarkOptions;
 use lamport_seq::store::sql::SqlWatermarks;
-use lamport_seq::{Catalog, StoreHandle};
 use test_support::assert_contains;
 use tokio::runtime::Runtime;
 
@@ -117,7 +118,7 @@ fn sources_library_does_not_replace_the_table_of_another_search_path() {
         other.create_table(after(60_000)).await.unwrap();
         let url = format!("sqlite:{}", env.path("ids.db").display());
         let options = WatermarkOptions::default().independent(Arc::new(other));
-        let store = StoreHandle::connect(&url).await.unwrap().with_watermarks(options);
+        let store = connect_store(&url).await.unwrap().with_watermarks(options);
         declare(&Catalog::new(&store), Declaration::Independent).await
     });
     assert_contains!(format!("{:?}", declared.unwrap_err()), OTHER_TABLE);
