@@ -11,7 +11,7 @@ GRANT SELECT ON counters TO lseq_client;
 GRANT MODIFY ON counters TO lseq_client;
 GRANT SELECT ON sequences TO lseq_client;
 GRANT SELECT ON lseq_meta TO lseq_client;
--- Durable watermarks. Without these grants IDs are issued, but lost writes may go undetected.
+-- Durable watermarks and the store's protection. Without these grants, no ID is issued.
 GRANT SELECT ON watermarks TO lseq_client;
 GRANT MODIFY ON watermarks TO lseq_client;
 -- Notices. Without these grants, servers need a restart after `advance`, `drop` or `recover`.
@@ -26,6 +26,9 @@ GRANT SELECT ON reservations TO lseq_client;
 -- For a role that creates or recreates sequences (`lseq create`, `alloc --create`, `lseq recover`),
 -- and for every client of a watermark store, which restores lost sequences:
 GRANT MODIFY ON sequences TO lseq_client;
+
+-- Only for a role that runs `lseq init` to record or change the protection:
+GRANT MODIFY ON lseq_meta TO lseq_client;
 
 -- Only for a role that may also hold leases (`lseq lease run`):
 GRANT SELECT ON leases TO lseq_client;

@@ -1,5 +1,6 @@
 -- The tables that `lseq init` creates, here for the keyspace `lseq`. To create them manually, run
--- cql/keyspace.cql and then this file with `cqlsh -f`.
+-- cql/keyspace.cql and then this file with `cqlsh -f`. Finally run `lseq init`, which records the
+-- protection. Until then, the store issues no IDs.
 -- Only lightweight transactions may write `counters`, `sequences`, `lseq_meta` and `leases`.
 --
 -- A fixed `speculative_retry` keeps a stalled replica from delaying reads. The default, a latency
@@ -34,7 +35,8 @@ CREATE TABLE IF NOT EXISTS lseq.sequences (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- The format version of these tables.
+-- The format version of these tables, and a note of the store's protection.
+-- Never truncate this table: the note shows that an empty store has lost its contents.
 CREATE TABLE IF NOT EXISTS lseq.lseq_meta (
     key text PRIMARY KEY,
     value text
