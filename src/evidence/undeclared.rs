@@ -69,19 +69,22 @@ impl<'a> Journal<'a> {
 
         let on_host = found.host.and_then(|entry| entry.choice.recorded());
         let Some(protection) = self.read_note().await?.or(on_host) else { return Ok(None) };
-        if !self.has_own_table().await? {
-            return Ok(Some(protection));
+        if self.is_on_any_replica().await? {
+            return Err(lagging_quorum());
         }
+        Ok(Some(protection))
+    }
 
-        // S37: another replica may have the entry, and this read copies it to the others.
+    /// Returns whether a replica has the declaration, which this copies to the others (S37).
+    async fn is_on_any_replica(self) -> Result<bool, StoreError> {
+        if !self.has_own_table().await? {
+            return Ok(false);
+        }
         let name = &Kind::Protection.name();
         let read = self.locations.read_entry_from_all(Kind::Protection, name, self.deadline);
         read.await.map_err(StoreError::awaiting_replica)?;
-        if self.read_stored_declaration().await?.is_some() {
-            let message = "a quorum of replicas lacked the store's protection";
-            return Err(StoreError::new(StoreErrorKind::NotApplied, message));
-        }
-        Ok(Some(protection))
+        let stored = self.read_stored_declaration().await?;
+        Ok(stored.is_some_and(|entry| entry.choice != Choice::Missing))
     }
 
     /// Writes a [lost](Self::lost_protection) declaration of `skip-ahead` or `off` again.
@@ -130,7 +133,14 @@ impl<'a> Journal<'a> {
                     Suggestion::Init
                 };
                 let is_empty = self.locations.store.list(None, 1, self.deadline).await?.is_empty();
-                if is_empty { empty_and_undeclared(command) } else { undeclared(command) }
+
+                // Nothing suggests a lost declaration, so a replica that is down does not delay
+                // the advice.
+                match self.is_on_any_replica().await {
+                    Ok(true) => lagging_quorum(),
+                    _ if is_empty => empty_and_undeclared(command),
+                    _ => undeclared(command),
+                }
             }
         })
     }
@@ -146,6 +156,11 @@ impl<'a> Journal<'a> {
     async fn read_stored_declaration(self) -> Result<Option<DeclarationEntry>, StoreError> {
         Ok(self.except(&[]).read_declarations().await?.store)
     }
+}
+
+fn lagging_quorum() -> StoreError {
+    let message = "a quorum of replicas lacked the store's protection";
+    StoreError::new(StoreErrorKind::NotApplied, message)
 }
 
 fn undeclared(command: Suggestion<'_>) -> StoreError {

@@ -149,7 +149,8 @@ impl<I: Input> Transfer<I> {
         if current != Some(next) {
             super::declare(target, next).await?;
         }
-        Ok(())
+        // This fixes the watermark scope, before a client with another one can.
+        target.check_settings(Access::Reserve).await
     }
 
     /// Fails if the sequences could not be used in a `target` whose protection is `current`.
