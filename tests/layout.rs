@@ -124,8 +124,9 @@ fn check_imports(source: &Source, problems: &mut Vec<String>) {
     }
     for import in code.iter().flat_map(|statement| statement.split("crate::").skip(1)) {
         let from = identifier(import);
-        // Exported macros live at the crate root, regardless of where they are defined.
-        let is_macro = import[from.len()..].starts_with('!');
+        // Exported macros live at the crate root, regardless of where they are defined, and expand
+        // to public paths.
+        let is_macro = import[from.len()..].starts_with('!') || from == "__private";
         if !is_macro && from != module && layer(from) <= layer(module) {
             problems.push(format!("{path} imports from `{from}`"));
         }

@@ -93,7 +93,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.89.0 1.94.0 --profile minimal
       # Every feature except the SQL drivers, because sqlx needs Rust 1.94.
-      - run: cargo +1.89.0 check --locked --package lamport-seq --features history,metrics,sqlite,testing,tls
+      - run: cargo +1.89.0 check --locked --package lamport-seq --features __history,metrics,sqlite,testing,tls
       # One at a time, as in `cargo publish`, so that no crate relies on features that another enables.
       - run: for crate in bench doctor serve; do cargo +1.89.0 check --locked --package "lamport-seq-$crate"; done
       - run: cargo +1.89.0 check --locked --package lamport-seq-cli --no-default-features --features bench,serve,tls

@@ -16,7 +16,7 @@ use crate::runtime::boxed;
 pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
     let store = &catalog.store;
     match catalog.check_settings(Access::Read).await {
-        // The store has only registered a watermark store (S26).
+        // The store has only registered a watermark store (S32).
         Err(Error::Refused { .. })
             if !store.locations().claims() && !store.has_independent_store() => {}
         result => result?,

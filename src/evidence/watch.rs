@@ -92,7 +92,7 @@ impl Guard {
         nodes: &Nodes,
         previous: &Nodes,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
-        // A client that does not skip learns of earlier losses from its watermark store (S26).
+        // A client that does not skip learns of earlier losses from its watermark store (S30).
         if !self.skips() {
             return Ok(BTreeMap::new());
         }

@@ -70,15 +70,14 @@
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | `attempt.rs`, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
-//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `protection/skip.rs`, `evidence/guard.rs` |
+//! | S24 | With `skip-ahead`, a reservation that overlaps a possible loss is burned | `protection/skip.rs`, `evidence/guard.rs` |
 //! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
-//! | S26 | With a watermark store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
 //! | S29 | With a declared watermark store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
 //! | S30 | A client then repairs a row that has lost writes, unless both databases have | `evidence/repair.rs`, `protection/repair.rs` |
 //! | S31 | Servers reconcile a watermark store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
-//! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
+//! | S32 | Every client obeys the protection that the store declares, and a cluster needs one | `evidence/declaration.rs`, `evidence/undeclared.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |

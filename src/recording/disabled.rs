@@ -1,4 +1,4 @@
-//! No-op versions of the hooks in `enabled.rs`, used without the `history` feature.
+//! No-op versions of the hooks in `enabled.rs`, used without the `__history` feature.
 #![expect(clippy::unused_self, reason = "the signatures must match the real hooks")]
 
 use crate::error::{StopCause, StoreErrorKind};

@@ -1,4 +1,4 @@
-//! The recording hooks used with the `history` feature.
+//! The recording hooks used with the `__history` feature.
 
 use std::sync::{Mutex, OnceLock};
 

@@ -1,4 +1,4 @@
-//! Hooks that report operations to a history recorder. They are no-ops without the `history`
+//! Hooks that report operations to a history recorder. They are no-ops without the `__history`
 //! feature.
 
 #[cfg(not(feature = "__history"))]

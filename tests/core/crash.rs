@@ -21,10 +21,13 @@ use lamport_seq::store::{
     WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Advance, Catalog, Definition, Sequence, SequenceName, StopCause, StoreHandle};
+use lamport_seq::{
+    Advance, Catalog, Definition, Error, Sequence, SequenceName, StopCause, StoreHandle,
+};
 use lamport_seq_simulate::SimulatedClock;
 use test_support::faulty::orders;
 use test_support::outage::Databases;
+use test_support::watermarks::keep_only_declaration;
 use test_support::{Intercepted, Interceptor};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -248,7 +251,7 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
             assert_eq!(error.stop().unwrap().cause, StopCause::AwaitingRecovery);
         }
         // The host's copy of the stop outlasts the store's.
-        site.table.clear_watermarks();
+        keep_only_declaration(&site.table).await;
         open_sequence(&store.fresh(), orders()).await.unwrap_err();
 
         let recover = |options| RecoveryRun::new(&Catalog::new(&other_host), options);
@@ -262,6 +265,7 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
 }
 
 const SKIP: Declaration = Declaration::Skip { allows_keys: false };
+const SKIP_WITH_KEYS: Declaration = Declaration::Skip { allows_keys: true };
 const SYNC_TIME: Duration = Duration::from_secs(15);
 
 /// Returns a handle on a new host, with no follower and no settings.
@@ -269,10 +273,8 @@ fn connect(site: &Arc<Site>) -> StoreHandle {
     StoreHandle::with_clock(Intercepted(Node(site.clone())), Arc::new(SimulatedClock::new()))
 }
 
-async fn undeclared() -> Arc<Site> {
-    let site = Arc::default();
-    Catalog::new(&connect(&site)).create(orders(), Definition::default()).await.unwrap();
-    site
+async fn unprotected() -> Arc<Site> {
+    declared_as(Declaration::Off).await
 }
 
 async fn declared() -> Arc<Site> {
@@ -360,10 +362,11 @@ async fn s25_a_client_that_has_only_read_a_lost_range_does_not_stop() {
 
 #[tokio::test(start_paused = true)]
 async fn s32_a_running_client_obeys_each_new_declaration() {
-    let site = undeclared().await;
+    let site = unprotected().await;
+    site.polls.store(0, Relaxed);
     let sequence = open_sequence(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
     sequence.reserve(5_000_000).await.unwrap();
-    assert_eq!(site.polls.load(Relaxed), 1, "only to warn about the missing protection");
+    assert_eq!(site.polls.load(Relaxed), 0);
     let began = Instant::now();
     declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
     assert!(began.elapsed() >= SYNC_TIME);
@@ -408,21 +411,56 @@ async fn s32_keys_need_consent_unless_every_write_is_synced() {
     for is_synced in [false, true] {
         let site = Arc::new(Site { syncs_every_write: is_synced.into(), ..Site::default() });
         let catalog = Catalog::new(&connect(&site));
-        catalog.create_per_key("tickets", Definition::default()).await.unwrap();
         declare(&catalog, SKIP).await.unwrap();
-        let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
+        let create = || catalog.create_per_key("tickets", Definition::default());
         if !is_synced {
-            let error = tickets.next_id("a").await.unwrap_err();
-            assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
-            declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
+            assert_names_consent(&create().await.unwrap_err());
+            assert!(catalog.list(None, 10).await.unwrap().is_empty());
+            declare(&catalog, SKIP_WITH_KEYS).await.unwrap();
         }
+
+        create().await.unwrap();
+        let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
         assert_eq!(tickets.next_id("a").await.unwrap(), 1);
     }
 }
 
 #[tokio::test(start_paused = true)]
+async fn s32_a_change_that_would_refuse_keys_changes_nothing() {
+    for declaration in [Declaration::Off, SKIP_WITH_KEYS] {
+        let site = declared_as(declaration).await;
+        let catalog = Catalog::new(&connect(&site));
+        catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+
+        assert_names_consent(&declare(&catalog, SKIP).await.unwrap_err());
+        let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
+        assert_eq!(tickets.next_id("a").await.unwrap(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_keys_are_refused_after_the_nodes_stop_syncing_every_write() {
+    let site = with_durable_keys().await;
+    site.syncs_every_write.store(false, Relaxed);
+    let tickets = open_per_key(&connect(&site), "tickets").await.unwrap();
+    assert_names_consent(&tickets.next_id("a").await.unwrap_err());
+}
+
+/// Returns a site that syncs every write, and so has the per-key sequence `tickets` without consent.
+async fn with_durable_keys() -> Arc<Site> {
+    let site = declared().await;
+    site.syncs_every_write.store(true, Relaxed);
+    Catalog::new(&connect(&site)).create_per_key("tickets", Definition::default()).await.unwrap();
+    site
+}
+
+fn assert_names_consent(error: &Error) {
+    assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn s24_nodes_that_hide_their_restarts_are_refused_with_the_cause() {
-    let (new, old) = (undeclared().await, declared().await);
+    let (new, old) = (unprotected().await, declared().await);
     new.is_proxy.store(true, Relaxed);
     old.is_proxy.store(true, Relaxed);
     for error in [
@@ -483,7 +521,7 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
     let (scope, name) = ("journal/checkpoints", old.created.unwrap().to_string().parse().unwrap());
     let lost = site.table.read_watermarks(scope, &name, Instant::now() + MINUTE).await.unwrap()[0];
     let sequence = open_sequence(&connect(&site), orders()).await.unwrap();
-    site.table.clear_watermarks();
+    keep_only_declaration(&site.table).await;
     site.table.raise_watermark(scope, &name, lost, Instant::now() + MINUTE).await.unwrap();
     let began = Instant::now();
     sequence.reserve(1_500_000).await.unwrap();
@@ -567,29 +605,6 @@ async fn s33_a_drop_that_a_crash_may_have_lost_does_not_succeed() {
     sleep(Duration::from_secs(14)).await;
     site.restart();
     assert!(dropping.await.unwrap().unwrap_err().is_unknown());
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
-    for (syncs_every_write, is_protected, expected) in
-        [(false, false, 1), (true, false, 0), (false, true, 0)]
-    {
-        let (site, log) = (Arc::<Site>::default(), test_support::SharedBuffer::default());
-        let _listening = log.listen();
-        site.syncs_every_write.store(syncs_every_write, Relaxed);
-        let node = Intercepted(Node(site.clone()));
-        let store = StoreHandle::with_clock(node, Arc::new(SimulatedClock::new()));
-        Catalog::new(&store).create(orders(), Definition::default()).await.unwrap();
-        if is_protected {
-            let declaration = Declaration::Skip { allows_keys: false };
-            declare(&Catalog::new(&store).timeout(MINUTE), declaration).await.unwrap();
-        }
-        for _ in 0..2 {
-            open_sequence(&store, orders()).timeout(MINUTE).await.unwrap();
-            sleep(MINUTE).await;
-        }
-        assert_eq!(log.text().matches("can lose writes").count(), expected, "{}", log.text());
-    }
 }
 
 /// Opens `count` sequences, each of which issues ID 1. Returns them with their rows before that.

@@ -86,8 +86,8 @@ impl Cluster {
         };
 
         let catalog = Catalog::new(&cluster.connect());
-        catalog.create("orders", Definition::default()).await.unwrap();
         declare(&catalog, Declaration::Skip { allows_keys: false }).await.unwrap();
+        catalog.create("orders", Definition::default()).await.unwrap();
         cluster
     }
 

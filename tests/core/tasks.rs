@@ -12,6 +12,7 @@ use test_support::faulty::orders;
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Up};
 use test_support::panicking::{Call, Panicking};
+use test_support::watermarks::keep_only_declaration;
 use test_support::watermarks::key;
 use test_support::{Intercepted, SharedBuffer, assert_contains, assert_matches};
 use tokio::time::{Instant, sleep};
@@ -150,7 +151,7 @@ async fn s20_the_follower_keeps_a_notice_whose_check_panics() {
 async fn s24_the_node_watcher_remembers_start_times_that_the_store_has_lost() {
     let site = Site::skipping_ahead().await;
     site.store.panic_in(Call::Nodes);
-    site.store.memory.clear_watermarks();
+    keep_only_declaration(&site.store.memory).await;
     site.store.start_node();
     site.outlast_panics_of("node watcher").await;
     assert!(site.orders.reserve(1).await.unwrap().first() > 1_000_000);

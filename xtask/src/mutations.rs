@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 147] = [
+const MUTATIONS: [(&str, CaughtBy); 150] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -86,6 +86,9 @@ const MUTATIONS: [(&str, CaughtBy); 147] = [
     ("crash-unreachable-skips", CaughtBy::CrashSimulation),
     ("creation-record-unchecked", CaughtBy::RuleTests),
     ("declaration-dispute-ignored", CaughtBy::RuleTests),
+    ("declaration-not-required", CaughtBy::RuleTests),
+    ("declaration-note-ignored", CaughtBy::RuleTests),
+    ("declaration-on-host-counts", CaughtBy::RuleTests),
     ("declaration-read-once", CaughtBy::ClaimSimulation),
     ("driver-retry-policy", CaughtBy::StatementTests),
     ("driver-serial-consistency", CaughtBy::StatementTests),

@@ -30,6 +30,7 @@ fn cluster() -> Cluster {
             ("WRITETIME(node)", bigint(created_ms * 1000)),
             ("WRITETIME(value)", bigint(created_ms * 1000)),
         ];
+        node.declare_off();
         node.change("system_schema.tables", "gc_grace_seconds", &864_000_i32.to_be_bytes());
         let changed_us = bigint((created_ms - DAY_MS) * 1000);
         node.change("system_schema.keyspaces", "WRITETIME(replication)", &changed_us);

@@ -20,6 +20,8 @@ async fn add_ticket(store: &Coordinator, arrival: Option<Duration>, lifetime: Du
     let now = store.list.read_clock(&name, deadline).await.unwrap();
     let ticket = Ticket { arrival: arrival.unwrap_or(now), expiry: now + lifetime };
     store.list.write_ticket(&name, ticket, deadline).await.unwrap();
+    // A client's estimate of the list's clock may lag, and must not put it ahead of this ticket.
+    sleep(RESERVATION).await;
 }
 
 async fn time_of_call(client: &Sequence) -> Duration {

@@ -16,12 +16,12 @@ async fn obstacles(catalog: &Catalog, protection: Declaration) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn obstacles_are_named_only_where_sequences_must_skip() {
-    let site = declared().await;
+    let site = with_durable_keys().await;
+    site.syncs_every_write.store(false, Relaxed);
     let catalog = Catalog::new(&connect(&site));
     catalog.create("seats", with_ids(100)).await.unwrap();
     catalog.create("dropped", with_ids(100)).await.unwrap();
     catalog.drop("dropped").await.unwrap();
-    catalog.create_per_key("tickets", with_ids(100)).await.unwrap();
 
     assert_eq!(obstacles(&catalog, SKIP).await, ["seats", "tickets"]);
     assert_eq!(obstacles(&catalog, Declaration::Skip { allows_keys: true }).await, ["seats"]);
@@ -50,7 +50,7 @@ async fn a_named_sequence_stops_and_says_why_unless_it_is_widened() {
     assert_eq!(widened.next_id().await.unwrap(), 1_000_001);
 }
 
-async fn create_many(site: &Arc<Site>) -> Result<Vec<SequenceName>, lamport_seq::Error> {
+async fn create_many(site: &Arc<Site>) -> Result<Vec<SequenceName>, Error> {
     let names: Vec<_> = (0..100).map(|number| format!("s{number}").parse().unwrap()).collect();
     let creation =
         Creation { definition: Definition::default(), is_per_key: false, may_exist: false };

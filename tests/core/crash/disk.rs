@@ -20,11 +20,11 @@ async fn run(site: &Arc<Site>, command: &str) -> Result<(), Error> {
     }
 }
 
-/// Returns a store without a protection, one that skips, and one that skips on ScyllaDB.
+/// Returns a store whose protection is `off`, one that skips, and one that skips on ScyllaDB.
 async fn sites() -> [Arc<Site>; 3] {
     let scylladb = declared().await;
     scylladb.syncs_transactions.store(true, Relaxed);
-    [undeclared().await, declared().await, scylladb]
+    [unprotected().await, declared().await, scylladb]
 }
 
 #[tokio::test(start_paused = true)]

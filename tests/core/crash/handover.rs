@@ -69,7 +69,7 @@ async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margi
 
 #[tokio::test(start_paused = true)]
 async fn s34_an_addition_is_refused_while_a_sequence_needs_a_recovery() {
-    for site in [declared().await, undeclared().await] {
+    for site in [declared().await, unprotected().await] {
         let (old, (_directory, database)) = (site.row().await, independent().await);
         alloc(&site, 1000).await;
         site.set_back(old);
@@ -81,8 +81,10 @@ async fn s34_an_addition_is_refused_while_a_sequence_needs_a_recovery() {
 
 #[tokio::test(start_paused = true)]
 async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
-    let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
+    let (site, (_directory, database)) = (Arc::default(), independent().await);
+    let store = add(&site, &database).await.unwrap();
+    Catalog::new(&store).create(orders(), Definition::default()).await.unwrap();
+    let old = site.row().await;
     let sequence = open_sequence(&store, orders()).await.unwrap();
     sequence.reserve(1000).await.unwrap();
     site.set_back(old);
@@ -96,7 +98,7 @@ async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (site, (_directory, database)) = (unprotected().await, independent().await);
     let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
     open_sequence(&store, orders()).await.unwrap().reserve(5_000_000).await.unwrap();
     let (removed, ()) = tokio::join!(remove(&site, &database), crash_soon(&site, old));
@@ -108,7 +110,7 @@ async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_restore_during_a_removal_keeps_the_independent_store() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (site, (_directory, database)) = (unprotected().await, independent().await);
     let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
     open_sequence(&store, orders()).await.unwrap().reserve(1000).await.unwrap();
     let (removed, ()) = tokio::join!(remove(&site, &database), restore_soon(&site, old));
@@ -119,7 +121,7 @@ async fn s34_a_restore_during_a_removal_keeps_the_independent_store() {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_restore_to_before_a_removal_stops_the_sequences_until_they_get_a_margin() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (site, (_directory, database)) = (unprotected().await, independent().await);
     add(&site, &database).await.unwrap();
     let old = site.row().await;
     let (scope, name) = ("journal/protection", &"current".parse().unwrap());
@@ -150,7 +152,7 @@ async fn s34_only_a_restart_after_the_removal_causes_a_skip() {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_removal_that_would_refuse_keys_changes_nothing() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (site, (_directory, database)) = (unprotected().await, independent().await);
     let store = add(&site, &database).await.unwrap();
     Catalog::new(&store).create_per_key("tickets", Definition::default()).await.unwrap();
     let error = remove(&site, &database).await.unwrap_err();
@@ -191,7 +193,7 @@ impl Interceptor for Degraded {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_claim_in_a_replaced_store_is_not_issued() {
-    let (site, old, new) = (undeclared().await, independent().await, independent().await);
+    let (site, old, new) = (unprotected().await, independent().await, independent().await);
     add(&site, &old.1).await.unwrap();
     let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&old.1));
     let sequence = open_sequence(&slow, orders()).timeout(MINUTE).await.unwrap();
@@ -216,7 +218,7 @@ async fn s6_only_claims_allow_a_creation_without_every_replica() {
 
 #[tokio::test(start_paused = true)]
 async fn s31_a_refill_does_not_overtake_a_claim() {
-    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (site, (_directory, database)) = (unprotected().await, independent().await);
     let catalog = Catalog::new(&add(&site, &database).await.unwrap());
     let slow =
         StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&database));

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
-use lamport_seq::__private::store::{Nodes, Replicas, Ring};
+use lamport_seq::__private::store::{Nodes, ProtectionNote, Replicas, Ring};
 use lamport_seq::store::{
     Change, DurableWatermark, Listed, Notices, Row, Store, StoreError, StoreErrorKind, StoreFuture,
     StoreIdentity, Swapped, WatermarkStore,
@@ -33,6 +33,8 @@ pub(super) struct Tables {
     pub(super) definitions: BTreeMap<SequenceName, Cell<Row>>,
     pub(super) creations: BTreeMap<SequenceName, Cell<Uuid>>,
     pub(super) watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
+    /// The protection that `lseq_meta` names.
+    pub(super) note: Option<Cell<String>>,
 }
 
 /// How far `lseq init` has got in creating the tables.
@@ -149,8 +151,6 @@ pub(super) struct Cluster {
     /// Holds the notices, which are not replicated.
     notices: MemoryStore,
     epoch: Instant,
-    /// Whether this connection can read and write the record of the ring.
-    has_ring_record: bool,
 }
 
 impl Cluster {
@@ -181,13 +181,7 @@ impl Cluster {
             state: Arc::new(Mutex::new(state)),
             notices: MemoryStore::new(),
             epoch: Instant::now(),
-            has_ring_record: true,
         }
-    }
-
-    /// Returns the same cluster for a client that always applies the store-wide rule (S24).
-    pub(super) fn without_ring_record(&self) -> Self {
-        Self { has_ring_record: false, ..self.clone() }
     }
 
     /// Copies the latest state of each row to all of its running replicas.
@@ -211,10 +205,6 @@ impl Cluster {
 
     pub(super) fn now(&self) -> i64 {
         1000 + self.epoch.elapsed().as_secs().cast_signed()
-    }
-
-    fn hides(&self, scope: &str) -> bool {
-        !self.has_ring_record && scope.starts_with(RING_RECORD)
     }
 
     fn require(&self, schema: Schema) -> StoreResult<()> {
@@ -273,6 +263,10 @@ impl Interceptor for Cluster {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         Some(Arc::new(self.clone()))
+    }
+
+    fn protection_note(&self) -> Option<&dyn ProtectionNote> {
+        Some(self)
     }
 
     fn replicas(&self) -> Option<&dyn Replicas> {
@@ -387,6 +381,28 @@ impl Interceptor for Cluster {
     }
 }
 
+impl ProtectionNote for Cluster {
+    fn read_note(&self, deadline: Instant) -> StoreFuture<'_, Option<String>> {
+        Box::pin(async move {
+            let request = self.request(Level::Quorum, None, deadline).await?;
+            let notes = request.nodes.iter().map(|node| &request.state.tables[*node].note);
+            Ok(notes.flatten().max().map(|(_, note)| note.clone()))
+        })
+    }
+
+    fn write_note<'a>(&'a self, protection: &'a str, deadline: Instant) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            let mut request = self.request(Level::Quorum, None, deadline).await?;
+            request.state.clock += 1;
+            let cell = (request.state.clock, protection.to_owned());
+            for node in &request.writers {
+                request.state.tables[*node].note = Some(cell.clone());
+            }
+            Ok(())
+        })
+    }
+}
+
 impl Replicas for Cluster {
     fn read_creation_from_quorum<'a>(
         &'a self,
@@ -449,9 +465,6 @@ impl WatermarkStore for Cluster {
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
-            if self.hides(scope) {
-                return Ok(Vec::new());
-            }
             let key = partition(scope, name);
             Ok(self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
                 scope,
@@ -470,9 +483,6 @@ impl WatermarkStore for Cluster {
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
-            if self.hides(scope) {
-                return Err(StoreError::new(StoreErrorKind::NotApplied, "the entry is hidden"));
-            }
             let key = partition(scope, name);
             self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
                 scope,

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod copies;
+mod declaration;
 mod lagging;
 mod node_records;
 mod one_down;

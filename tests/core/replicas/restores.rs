@@ -112,6 +112,7 @@ async fn s39_a_server_follows_a_restore_that_empties_and_fills_one_table_at_a_ti
         sleep(10 * SECOND).await;
     }
     cluster.damage_all(|tables| tables.creations.clone_from(&snapshot.creations));
+    cluster.load(Table::Watermarks, &snapshot);
     assert_stopped_for_restore(&cluster, "refunds").await;
 
     // A second restore erases those stops.

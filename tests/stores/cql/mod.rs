@@ -11,6 +11,7 @@ mod servers;
 use std::time::Duration;
 
 use lamport_seq::Error;
+use lamport_seq::recovery::Declaration;
 use lamport_seq::store::cql::Schema;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::{Store, StoreErrorKind};
@@ -64,12 +65,25 @@ async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
     assert!(statements.is_empty(), "nothing is missing: {statements:?}");
 }
 
+/// The mock nodes report no start time, like cql-proxy.
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s32_no_table_is_created_on_nodes_that_cannot_be_watched() {
+    let running = Cluster::new().start().await;
+    let schema = Schema::inspect(&running.connect().await.unwrap(), TIMEOUT).await.unwrap();
+    let plan = schema.plan(Some(&"3".parse().unwrap()), false).unwrap();
+
+    let error = schema.apply(&plan, TIMEOUT, |_| ()).await.unwrap_err();
+    assert_contains!(error.hint().unwrap(), "LSEQ_WATERMARK_STORE", "--protection off");
+    assert!(running.requests("CREATE").is_empty());
+}
+
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
     let running = upgrading(Cluster::new()).start().await;
     let store = running.connect().await.unwrap();
-    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
+    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap().protection(Declaration::Off);
     let plan = schema.plan(Some(&"3".parse().unwrap()), false).unwrap();
     let error = with_frozen_clock(schema.apply(&plan, ONE_ATTEMPT, |_| ())).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");

@@ -1,5 +1,6 @@
 //! Reads at consistency `ALL`, which fail while a replica is down (S37).
 
+use lamport_seq::__private::cql::TableSchema;
 use lamport_seq::__private::store::ClusterBackend as _;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use test_support::mock_cql::bigint;
@@ -23,8 +24,8 @@ async fn adoption_needs_all_replicas_only_for_a_used_row_without_a_creation_reco
         });
         let running = cluster.start().await;
         let store = running.connect().await.unwrap();
-        let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
-        schema.apply(&schema.plan(None, true).unwrap(), TIMEOUT, |_| ()).await.unwrap();
+        let schema = TableSchema::inspect(&store, TIMEOUT).await.unwrap();
+        schema.create(&schema.plan(None, true).unwrap(), TIMEOUT, |_| ()).await.unwrap();
 
         let needs_all = running.requests("").iter().any(|it| it.consistency == Consistency::All);
         assert_eq!(needs_all, !has_record);

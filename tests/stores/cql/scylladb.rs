@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lamport_seq::__private::cql::TableSchema;
 use lamport_seq::Error;
+use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::errors::{DbError, WriteType};
 use lamport_seq::store::cql::scylla::routing::Token;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, Schema};
 use lamport_seq::store::{Store, StoreErrorKind};
 use test_support::assert_contains;
 use test_support::mock_cql::{
@@ -116,8 +117,8 @@ async fn init(store: &CqlStore) -> Result<u64, Error> {
 }
 
 async fn init_with(store: &CqlStore, adopt: bool, timeout: Duration) -> Result<u64, Error> {
-    let schema = Schema::inspect(store, INIT_TIMEOUT).await?;
-    schema.apply(&schema.plan(Some(&"3".parse()?), adopt)?, timeout, |_| ()).await
+    let schema = TableSchema::inspect(store, INIT_TIMEOUT).await?;
+    schema.create(&schema.plan(Some(&"3".parse()?), adopt)?, timeout, |_| ()).await
 }
 
 /// Makes each node answer the first statements that contain `text` with the recorded failures.

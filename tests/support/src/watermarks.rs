@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use lamport_seq::store::{DurableWatermark, Row, WatermarkStore};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Definition, SequenceName};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -111,4 +112,14 @@ pub async fn assert_knows_recent_keys(location: &dyn WatermarkStore) {
     location.raise_watermark(&other, &key("f"), key_watermark(1), deadline).await.unwrap();
     let recent = location.recent_watermarks(&scope, deadline).await.unwrap();
     assert_eq!(recent, ["c", "e", "d", "b"].map(key));
+}
+
+/// Deletes everything in a store's own table of watermarks, except for its declaration.
+pub async fn keep_only_declaration(table: &MemoryStore) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let scope = "journal/protection";
+    let name = "current".parse().unwrap();
+    let declaration = table.read_watermarks(scope, &name, deadline).await.unwrap()[0];
+    table.clear_watermarks();
+    table.raise_watermark(scope, &name, declaration, deadline).await.unwrap();
 }

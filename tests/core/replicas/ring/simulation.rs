@@ -1,5 +1,5 @@
-//! Servers and commands of both rules meet random crashes. No ID may repeat, no sequence may stop,
-//! and without clients of the store-wide rule, a row skips only if its own replicas had a loss.
+//! Servers and commands meet random crashes. No ID may repeat, no sequence may stop, and a row skips
+//! only if its own replicas had a loss.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -16,19 +16,11 @@ struct Run {
     /// One sequence for every second range.
     names: Vec<String>,
     limit: usize,
-    /// Whether some clients never use the record of the ring, like those of release 0.1.8.
-    is_mixed: bool,
     issued: Mutex<BTreeSet<(String, i64)>>,
     is_healed: AtomicBool,
 }
 
 impl Run {
-    fn connect(&self, rng: &mut fastrand::Rng) -> StoreHandle {
-        let cluster = &self.large.cluster;
-        if self.is_mixed && rng.bool() { cluster.without_ring_record() } else { cluster.clone() }
-            .connect()
-    }
-
     fn check(&self, text: &str, result: Result<i64, Error>) {
         match result {
             Ok(id) => {
@@ -42,7 +34,7 @@ impl Run {
     async fn run_commands(&self, mut rng: fastrand::Rng) {
         while !self.is_healed.load(Ordering::Relaxed) {
             let text = rng.choice(&self.names).unwrap();
-            self.check(text, command(self.connect(&mut rng), text).await);
+            self.check(text, command(self.large.cluster.connect(), text).await);
             sleep(Duration::from_millis(rng.u64(..8_000))).await;
         }
     }
@@ -134,14 +126,13 @@ async fn simulate(seed: u64) -> (usize, usize) {
     }
     large.sync_periodically();
 
-    let is_mixed = seed % 3 == 2;
     let issued = Mutex::default();
     let is_healed = AtomicBool::new(false);
-    let run = Run { large, names, limit, is_mixed, issued, is_healed };
+    let run = Run { large, names, limit, issued, is_healed };
     let texts: Vec<_> = run.names.iter().map(String::as_str).collect();
     let mut servers = Vec::new();
     for _ in 0..rng.usize(0..=2) {
-        servers.push(run.large.serve(run.connect(&mut rng), &texts).await);
+        servers.push(run.large.serve(run.large.cluster.connect(), &texts).await);
     }
 
     let serving = join_all(servers.iter().map(|(_, all)| run.run_server(all, rng.fork())));
@@ -153,7 +144,7 @@ async fn simulate(seed: u64) -> (usize, usize) {
     for text in &run.names {
         let id = run.large.alloc(text).await.unwrap();
         run.check(text, Ok(id));
-        assert!(id < SKIP || is_mixed || affected.contains(text), "{text} has skipped needlessly");
+        assert!(id < SKIP || affected.contains(text), "{text} has skipped needlessly");
         skipped += usize::from(id > SKIP);
     }
     (skipped, run.names.len() - skipped)

@@ -13,6 +13,9 @@ use super::frames::{self, CLOCK, Cell, DESCRIBE, RequestFrame, ResponseFrame, Se
 
 type Row = BTreeMap<&'static str, Cell>;
 
+/// The column with a row's key. Only a request that contains those bytes gets the row.
+pub(super) const KEY: &str = "[key]";
+
 /// An error that is returned for statements that contain `text`, `remaining` more times.
 #[derive(Clone)]
 struct Refusal {
@@ -30,7 +33,8 @@ impl Refusal {
     }
 }
 
-/// The canned responses of one node. Queries return every row of a table, and writes are ignored.
+/// The canned responses of one node. Queries return every row of a table, except those that were
+/// added for another key. Writes are ignored.
 #[derive(Clone, Default)]
 pub struct MockNode {
     rows: HashMap<String, Vec<Row>>,
@@ -60,6 +64,16 @@ impl MockNode {
     /// Appends a row to `table`.
     pub fn row(&mut self, table: &str, columns: impl IntoIterator<Item = (&'static str, Cell)>) {
         self.rows.entry(table.to_owned()).or_default().push(columns.into_iter().collect());
+    }
+
+    /// Records the protection `off`, without which clients reserve nothing.
+    pub fn declare_off(&mut self) {
+        let entry = format!("v1 2@{} {} -", Uuid::from_u128(3), Uuid::nil());
+        let key = frames::with_length(b"journal/protection");
+        self.row(
+            "shop.watermarks",
+            [(KEY, key), ("lineage", "-".into()), ("watermark", entry.into())],
+        );
     }
 
     /// Sets `column` in every row of `table`.
@@ -165,7 +179,7 @@ impl MockNode {
         if frame.opcode == RequestOpcode::Prepare {
             return response(ResponseOpcode::Result, frames::prepared(cql, self.id_suffix));
         }
-        match (self.execute(cql), &self.tablet_hint) {
+        match (self.execute(cql, &frame.body), &self.tablet_hint) {
             (Err((kind, reason)), _) => error(kind, reason),
             (Ok(rows), Some(hosts)) if cql.contains("shop.counters") => {
                 let body = [frames::tablet_payload(hosts), rows].concat();
@@ -179,7 +193,7 @@ impl MockNode {
         }
     }
 
-    fn execute(&self, cql: &str) -> Result<Vec<u8>, (DbError, &'static str)> {
+    fn execute(&self, cql: &str, body: &[u8]) -> Result<Vec<u8>, (DbError, &'static str)> {
         if let Some(refusal) = self.refusals.iter().find(|refusal| refusal.applies_to(cql)) {
             return Err((refusal.error.clone(), refusal.reason));
         }
@@ -193,6 +207,8 @@ impl MockNode {
         }
         // Every table fits in the first page.
         let rows = rows.iter().filter(|_| !cql.contains("> token("));
+        let contains = |key: &Cell| body.windows(key.len()).any(|bytes| bytes == key);
+        let rows = rows.filter(|row| row.get(KEY).is_none_or(contains));
         let cells = |row| select.columns.iter().map(|column| self.cell(row, column)).collect();
         Ok(frames::rows(&select, &rows.map(cells).collect::<Vec<_>>()))
     }
