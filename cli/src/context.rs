@@ -86,7 +86,8 @@ impl Context {
     ) -> Result<Runner, Failure> {
         let filter =
             if self.printer.is_quiet() { "off" } else { logging::directives(self.verbose) };
-        logging::start(filter, self.printer, Countdown::new(self.printer))?;
+        let process = logging::Process::Command(Countdown::new(self.printer));
+        logging::start(filter, self.printer, process)?;
         Runner::new(timeout, threads)
     }
 

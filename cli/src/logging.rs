@@ -1,29 +1,36 @@
 //! Logging to standard error.
 
+use std::collections::BTreeSet;
 use std::error::Error;
+use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
 
 use tracing::field::{Field, Visit};
 use tracing::subscriber::set_global_default;
+use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::{RecordFields, VisitOutput as _};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultVisitor, Writer};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
 use crate::countdown::Countdown;
 use crate::failure::Failure;
 use crate::printer::{Printer, to_stderr};
 use crate::store_options;
 
+/// The kind of process that logs.
+pub(crate) enum Process {
+    /// A command. Its countdown, if any, replaces the log lines about waits for the disks.
+    Command(Option<Countdown>),
+    #[cfg(feature = "serve")]
+    Server,
+}
+
 /// Starts logging, filtered by `RUST_LOG` or else by `directives`. Only the first call takes
-/// effect. A `countdown` replaces the log lines about waits for the disks.
-pub(crate) fn start(
-    directives: &str,
-    printer: Printer,
-    countdown: Option<Countdown>,
-) -> Result<(), Failure> {
+/// effect.
+pub(crate) fn start(directives: &str, printer: Printer, process: Process) -> Result<(), Failure> {
     // An environment file with CRLF line endings leaves a trailing carriage return.
     let filter = match std::env::var("RUST_LOG").unwrap_or_default().trim() {
         "" => EnvFilter::builder()
@@ -39,14 +46,39 @@ pub(crate) fn start(
     let subscriber =
         tracing_subscriber::fmt().with_env_filter(filter).with_writer(move || LogWriter(printer));
 
+    let (countdown, once) = match process {
+        Process::Command(countdown) => (countdown, Some(WarnOnce::default())),
+        #[cfg(feature = "serve")]
+        Process::Server => (None, None),
+    };
+
     // Fails only if an earlier call already installed a subscriber.
     drop(if printer.is_json() {
-        set_global_default(subscriber.json().flatten_event(true).finish().with(countdown))
+        set_global_default(
+            subscriber.json().flatten_event(true).finish().with(countdown).with(once),
+        )
     } else {
         let subscriber = subscriber.with_ansi(printer.stderr_has_color());
-        set_global_default(subscriber.fmt_fields(QuotedFields).finish().with(countdown))
+        set_global_default(subscriber.fmt_fields(QuotedFields).finish().with(countdown).with(once))
     });
     Ok(())
+}
+
+/// Drops repeated warnings about compatibility. The library gives them for each connection, and a
+/// command such as `lseq init` opens several.
+#[derive(Default)]
+struct WarnOnce(Mutex<BTreeSet<String>>);
+
+impl<S: Subscriber> Layer<S> for WarnOnce {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        if event.metadata().target() != "lamport_seq::compatibility" {
+            return true;
+        }
+        let mut text = String::new();
+        // Writing to a string cannot fail.
+        let _ = QuotedFields.format_fields(Writer::new(&mut text), event);
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(text)
+    }
 }
 
 /// Prints log lines, and adds the store's options to the commands that they suggest. The subscriber

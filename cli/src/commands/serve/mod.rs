@@ -57,8 +57,7 @@ impl Args {
         // Unlike other commands, the server logs at info level by default.
         let defaults = logging::directives(context.verbose.max(1));
         let log = if context.printer.is_quiet() { "error" } else { defaults };
-        let countdown = None;
-        logging::start(log, context.printer, countdown)?;
+        logging::start(log, context.printer, logging::Process::Server)?;
 
         // Binding needs a store. A busy port or a bad certificate must not leave a default one.
         if let Some(settings) = context.temporary_settings()? {
