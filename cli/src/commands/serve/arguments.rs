@@ -43,7 +43,6 @@ The same options can be set in the --config file:
   only = [\"orders\", \"invoices\"]
 
 With --json: {\"protocol\":..,\"address\":..} for each protocol, as soon as clients can connect.")]
-#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub(crate) struct Args {
     /// Listen for Redis clients, for example on 127.0.0.1:7379; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
