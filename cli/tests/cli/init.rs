@@ -2,63 +2,115 @@
 
 use insta::assert_snapshot;
 use test_support::assert_contains;
-use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
+use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, MockNode, SAFE};
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
 use crate::env::TestEnv;
+use crate::mock;
 
 /// The mock ignores writes, so every run starts without a keyspace.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn summary_replaces_the_statements_unless_they_are_requested() {
     let runtime = Runtime::new().unwrap();
-    let running = runtime.block_on(Cluster::new().each(|node| node.settings(&SAFE)).start());
+    let cluster = Cluster::new().each(|node| node.settings(&SAFE)).each(mock::report_start);
+    let running = runtime.block_on(cluster.start());
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
-    assert_snapshot!(env.run(&["init", "--rf", "3"]), @"
+    let create = |options: &[&str]| {
+        let output = env.output(&[&["init", "--rf=3"], options].concat());
+        assert_contains!(String::from_utf8_lossy(&output.stderr), mock::KEYSPACE_NOT_KEPT);
+        String::from_utf8(output.stdout).unwrap()
+    };
+
+    assert_snapshot!(create(&[]), @"
     created keyspace: shop
     created tables: shop.counters, shop.sequences, shop.lseq_meta, shop.leases, shop.watermarks, shop.notices, shop.reservations
     the schema is complete
-    --- exit 0
-    note: next, check the store with `lseq doctor`, and add a sequence: see `lseq create --help`
     ");
     let statements = env.ok(&["init", "--rf", "3", "--dry-run"]);
-    assert!(env.ok(&["init", "--rf", "3", "-v"]).starts_with(&statements));
+    assert!(create(&["-v"]).starts_with(&statements));
     let planned = env.ok(&["init", "--rf", "3", "--json", "--dry-run"]);
-    let applied = env.ok(&["init", "--rf", "3", "--json"]);
-    assert_eq!(applied, planned.replace(r#""dry_run":true"#, r#""dry_run":false"#));
+    assert_eq!(create(&["--json"]), planned.replace(r#""dry_run":true"#, r#""dry_run":false"#));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn nodes_that_cannot_be_watched_are_refused_before_anything_is_created() {
+    // Like a proxy, these nodes report no start time.
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(Cluster::new().each(|node| node.settings(&SAFE)).start());
+    let env = TestEnv::with_sequence(&["orders"]);
+    let (store, target) = (format!("--store={}", running.url()), format!("--to={}", running.url()));
+
+    for command in [
+        &["init", &store, "--rf=3"][..],
+        &["init", &store, "--rf=3", "--dry-run"],
+        &["init", &store, "--rf=3", "--protection=skip-ahead"],
+        &["move", &target, "--rf=3", "--execute"],
+    ] {
+        let shown = env.run(command);
+        assert!(shown.starts_with("--- exit 1\n"), "{shown}");
+        assert_contains!(
+            shown,
+            "crashes cannot be detected",
+            "connect to the nodes without a proxy",
+            "set LSEQ_WATERMARK_STORE to a SQL database",
+            "`--protection off`"
+        );
+    }
+    assert!(running.requests("CREATE").is_empty());
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
+
+    for way_out in ["--protection=off", "--watermark-store=sqlite:other.db"] {
+        assert_contains!(env.run(&["init", &store, "--rf=3", way_out]), "created keyspace: shop");
+    }
 }
 
 /// Returns the warnings and notes that follow those about the schema.
 fn advice(cluster: Cluster, options: &[&str]) -> String {
     let runtime = Runtime::new().unwrap();
-    let running = runtime.block_on(cluster.start());
+    let running = runtime.block_on(cluster.each(mock::report_start).start());
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
     let shown = env.run(&[&["init", "--rf=3"], options].concat());
-    let (_, errors) = shown.split_once("--- exit 0\n").unwrap();
+    let (_, errors) = shown.split_once("--- exit 0\n").expect(&shown);
     let routine = ["note: next, ", "note: nothing was changed"];
     errors.split_inclusive('\n').filter(|it| !routine.iter().any(|r| it.starts_with(r))).collect()
 }
 
+fn default_settings(node: &mut MockNode) {
+    node.settings(&SAFE);
+    node.settings(&[("commitlog_sync", "periodic"), ("paxos_variant", "v1")]);
+}
+
 fn default_cassandra() -> Cluster {
-    Cluster::new().each(|node| {
-        node.settings(&SAFE);
-        node.settings(&[("commitlog_sync", "periodic"), ("paxos_variant", "v1")]);
-    })
+    Cluster::new().each(default_settings)
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
-fn default_cluster_gets_a_choice_of_protections() {
-    assert_snapshot!(advice(default_cassandra(), &[]), @"
-    warning: a crash can cause duplicate IDs until you choose a protection; docs/guarantee.md compares the two
-    warning: with the cluster alone, run `lseq init --protection skip-ahead`
-    warning: with a SQL database, run `lseq init --protection independent --watermark-store URL`
+fn new_cluster_is_protected_by_default() {
+    for (options, protection) in [
+        (&["--dry-run"][..], "`skip-ahead`"),
+        (&["--dry-run", "--allow-unsafe-keys"], "`skip-ahead`"),
+        (&["--dry-run", "--watermark-store=sqlite:other.db"], "`independent`"),
+    ] {
+        let shown = advice(default_cassandra(), options);
+        assert_contains!(shown, &format!("note: the protection would be {protection}"));
+        assert!(!shown.contains("warning"), "{shown}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn protection_off_is_kept_with_a_warning() {
+    assert_snapshot!(advice(default_cassandra(), &["--dry-run", "--protection=off"]), @"
+    note: the protection would be `off`
+    warning: the protection is `off`, so a crash can cause duplicate IDs
     ");
-    // These commands would fail without the keyspace.
-    assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
-    let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip-ahead"]);
-    assert!(!skipping.contains("warning"), "{skipping}");
+    let kept = advice(mock::with_protection_off().each(default_settings), &["--dry-run"]);
+    assert_contains!(kept, "warning: the protection is `off`");
+    assert!(!kept.contains("skip-ahead"), "{kept}");
 }
 
 #[test]
@@ -85,11 +137,12 @@ fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
             node.settings(&[("commitlog_sync", "periodic"), mode]);
         })
     };
-    assert_eq!(advice(scylladb("enabled"), &["--dry-run"]), "");
-    assert_snapshot!(advice(scylladb("disabled"), &[]), @"
+    let on_tablets = advice(scylladb("enabled"), &["--dry-run"]);
+    assert_eq!(on_tablets, "note: the protection would be `skip-ahead`\n");
+    assert_snapshot!(advice(scylladb("disabled"), &["--dry-run"]), @"
+    note: the protection would be `skip-ahead`
     warning: keyspace shop uses vnodes, whose Paxos state ScyllaDB does not move with the data: adding, removing or replacing a node can cause duplicate IDs
     note: stop all clients while you add, remove or replace a node
-    note: or use a SQL database, so that clients can keep running: `lseq init --protection independent --watermark-store URL`
     ");
 }
 
@@ -99,17 +152,6 @@ fn real_time_adding_an_independent_store_says_to_restart_the_clients() {
     let add = ["init", "--protection=independent", "--watermark-store=sqlite:independent.db"];
     let shown = TestEnv::with_sequence(&["orders"]).run(&add);
     assert!(shown.contains("set LSEQ_WATERMARK_STORE and restart them"), "{shown}");
-}
-
-#[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
-fn the_choice_of_a_protection_precedes_other_advice() {
-    let runtime = Runtime::new().unwrap();
-    let running = runtime.block_on(default_cassandra().start());
-    let shown = TestEnv::bare().with("LSEQ_STORE", &running.url()).run(&["init", "--rf=1"]);
-
-    assert_contains!(shown, "--- exit 0\nwarning: a crash can cause", "replica");
-    assert!(!shown.contains("note: next"), "{shown}");
 }
 
 const REMOVE: [&str; 3] = ["init", "--protection=skip-ahead", "--watermark-store=off"];

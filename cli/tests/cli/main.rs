@@ -26,6 +26,7 @@ mod library;
 mod live;
 #[cfg(feature = "migrate")]
 mod migrate;
+mod mock;
 #[cfg(all(unix, feature = "migrate", feature = "serve"))]
 mod operator;
 mod output;
@@ -34,6 +35,7 @@ mod readme;
 mod recover;
 #[cfg(all(unix, feature = "bench", feature = "migrate", feature = "serve", feature = "tls"))]
 mod reference;
+mod registration;
 mod released;
 #[cfg(feature = "migrate")]
 mod seeds;

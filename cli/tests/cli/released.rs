@@ -1,5 +1,5 @@
 //! Compatibility with the first release (2076d05). `released/` contains a store, a plan and a
-//! history written by that release, and a list of its commands and options.
+//! history written by that release.
 
 use insta::assert_snapshot;
 
@@ -69,22 +69,4 @@ fn first_release_history_is_checked() {
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     ");
-}
-
-/// In `commands.txt`, `--option=value` records the option's default.
-#[test]
-#[cfg(all(feature = "bench", feature = "migrate", feature = "serve"))]
-fn first_release_commands_still_parse() {
-    let env = TestEnv::bare();
-    for line in include_str!("released/commands.txt").lines() {
-        // A trailing `--help` parses the command without running it.
-        let help = env.ok(&line.split(' ').chain(["--help"]).collect::<Vec<_>>());
-        let help = help.split_whitespace().collect::<Vec<_>>().join(" ");
-        for word in line.split(' ').filter(|word| word.starts_with("--")) {
-            let Some((option, default)) = word.split_once('=') else { continue };
-            let (_, text) = help.split_once(&format!("{option} <")).unwrap();
-            let (_, message) = text.split_once("[default: ").unwrap();
-            assert!(message.starts_with(&format!("{default}]")), "{line}: {word}");
-        }
-    }
 }

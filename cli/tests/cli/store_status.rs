@@ -3,10 +3,11 @@
 use insta::assert_snapshot;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use test_support::assert_contains;
-use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
+use test_support::mock_cql::{LWT_ON_TABLETS, SAFE};
 use tokio::runtime::Runtime;
 
 use crate::env::{TestEnv, closed_pipe};
+use crate::mock;
 
 fn with_watermark_store() -> TestEnv {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
@@ -83,7 +84,7 @@ fn without_a_store_the_hint_says_how_to_name_or_create_one() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn a_cluster_that_can_lose_reservations_needs_a_protection() {
-    let cluster = Cluster::with_tables().each(|node| {
+    let cluster = mock::with_protection_off().each(|node| {
         node.settings(&SAFE);
         node.settings(&[("commitlog_sync", "periodic")]);
     });
@@ -93,9 +94,10 @@ fn a_cluster_that_can_lose_reservations_needs_a_protection() {
 
     assert_contains!(
         env.run(&["status"]),
+        "protection       off\n",
         "crash            can cause duplicate IDs\n",
         "node change      clients can keep running if you repair",
-        "--- exit 1",
+        "--- exit 1\nerror: the protection is `off`, so a crash can cause duplicate IDs",
         "`lseq init --protection skip-ahead`"
     );
     assert_contains!(env.run_into(closed_pipe(), &["status"]), "--- exit 1");
@@ -104,7 +106,7 @@ fn a_cluster_that_can_lose_reservations_needs_a_protection() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn scylladb_needs_stopped_clients_for_a_node_change() {
-    let cluster = Cluster::with_tables().each(|node| node.scylladb(LWT_ON_TABLETS));
+    let cluster = mock::with_protection_off().each(|node| node.scylladb(LWT_ON_TABLETS));
     let runtime = Runtime::new().unwrap();
     let running = runtime.block_on(cluster.start());
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
@@ -167,7 +169,7 @@ fn a_missing_watermark_directory_leaves_the_answer_unknown() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn unreadable_rows_leave_the_answer_unknown_and_the_protection_visible() {
-    let cluster = Cluster::with_tables().each(|node| {
+    let cluster = mock::with_protection_off().each(|node| {
         node.settings(&SAFE);
         node.refuse("FROM shop.counters LIMIT", DbError::Unauthorized, "no permission");
     });

@@ -98,15 +98,18 @@ fn live_s17_s19_default_options_detect_a_rollback() {
     env.ok(&["init", "--rf", &test_support::replicas().to_string()]);
     assert_eq!(env.run(ALLOC), "1\n");
 
-    // A missing table and an unusable default directory each cause one warning.
-    cql("DROP TABLE KS.watermarks");
+    // An unusable default directory causes one warning.
     let unwritable = live.new_env();
     unwritable.write("state", "");
     for env in [unwritable, live.new_env().without("XDG_STATE_HOME")] {
         let output = env.run(&["alloc", "orders", "--count", "3", "--block", "1"]);
         assert!(output.contains("--- exit 0"), "{output}");
-        assert_eq!(output.matches("lost writes may go undetected").count(), 2, "{output}");
+        assert_eq!(output.matches("lost writes may go undetected").count(), 1, "{output}");
     }
+
+    // The table has held the declaration.
+    cql("DROP TABLE KS.watermarks");
+    live.new_env().fails(1, "the store has lost its contents", ALLOC);
 }
 
 #[test]

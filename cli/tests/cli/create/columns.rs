@@ -114,7 +114,8 @@ fn live_rows_of_a_concurrent_creator_are_no_reason_to_refuse() {
 struct Attempt {
     output: String,
     table_reads: Vec<Consistency>,
-    has_written: bool,
+    /// Whether the table was accepted. The next step reads the protection, which the mock lacks.
+    has_continued: bool,
 }
 
 fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
@@ -131,14 +132,14 @@ fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
     Attempt {
         output: env.run(&["create", "orders", "--config=lseq.toml", "--timeout", timeout]),
         table_reads: running.requests("app.orders").iter().map(|read| read.consistency).collect(),
-        has_written: !running.requests("INSERT").is_empty(),
+        has_continued: !running.requests("key = 'protection'").is_empty(),
     }
 }
 
 #[test]
 fn an_empty_table_is_read_once() {
     let attempt = create_on_mock("60s", |_| ());
-    assert!(attempt.has_written, "{}", attempt.output);
+    assert!(attempt.has_continued, "{}", attempt.output);
     assert_eq!(attempt.table_reads, [Consistency::All]);
 }
 
@@ -153,7 +154,7 @@ fn a_table_is_read_without_waiting_for_a_replica_that_is_down() {
             node.refuse_first(1, "app.orders", down.clone(), "");
         });
 
-        assert!(attempt.has_written, "{}", attempt.output);
+        assert!(attempt.has_continued, "{}", attempt.output);
         assert_eq!(attempt.table_reads[..2], [Consistency::All, fallback]);
     }
 }
@@ -164,7 +165,7 @@ fn a_table_that_the_role_may_not_read_causes_a_warning() {
     let attempt =
         create_on_mock("60s", |node| node.refuse("app.orders", DbError::Unauthorized, reason));
     assert_contains!(attempt.output, "app.orders.id, which was not read");
-    assert!(attempt.has_written);
+    assert!(attempt.has_continued);
 }
 
 #[test]
@@ -173,5 +174,5 @@ fn real_time_a_failed_read_is_not_an_empty_table() {
     let attempt =
         create_on_mock("5s", |node| node.refuse("app.orders", DbError::Overloaded, "busy"));
     assert_contains!(attempt.output, "was not available", "`orders` was not created");
-    assert!(!attempt.has_written);
+    assert!(!attempt.has_continued);
 }

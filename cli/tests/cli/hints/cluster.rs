@@ -10,13 +10,22 @@ use tokio::runtime::Runtime;
 
 use super::{Case, fail, next, shell, succeed};
 use crate::env::{TestEnv, lock_schema};
-use crate::live::{Live, future_timestamp, plain};
+use crate::live::{Live, future_timestamp, plain, url};
+use crate::migrate::server::Database;
+use crate::{mock, registration};
 
-/// Runs `test` on a mock cluster that has no keyspace and ignores writes.
+/// Runs `test` on a mock cluster, which ignores writes.
 fn with_mock(cluster: Cluster, test: impl FnOnce(&TestEnv)) {
     let runtime = Runtime::new().unwrap();
-    let running = runtime.block_on(cluster.each(|node| node.settings(&SAFE)).start());
+    let cluster = cluster.each(|node| node.settings(&SAFE)).each(mock::report_start);
+    let running = runtime.block_on(cluster.start());
     test(&TestEnv::bare().with("LSEQ_STORE", &running.url()));
+}
+
+/// Asserts that `command` gets as far as a mock without a keyspace allows.
+#[track_caller]
+fn assert_creates_keyspace(env: &TestEnv, command: &str) {
+    assert_contains!(fail(env, command), "created keyspace", mock::KEYSPACE_NOT_KEPT);
 }
 
 pub(super) fn too_many_replicas(case: &Case) {
@@ -26,10 +35,7 @@ pub(super) fn too_many_replicas(case: &Case) {
             let datacenters = [("dc1".to_owned(), nodes)].into();
             for command in [&format!("lseq init --rf {}", nodes + 2), "lseq list", "lseq doctor"] {
                 let create = Suggestion::CreateKeyspace(&datacenters);
-                assert_contains!(
-                    case.follow(env, &fail(env, command), create, &[]),
-                    "created keyspace"
-                );
+                assert_creates_keyspace(env, &case.command(&fail(env, command), create, &[]));
             }
         });
     }
@@ -39,35 +45,35 @@ pub(super) fn unreachable_datacenter(case: &Case) {
     with_mock(Cluster::new().in_datacenter("dc2", 1..3).stop(1..3), |env| {
         let usable = [("dc1".to_owned(), 1), ("dc2".to_owned(), 0)].into();
         let create = Suggestion::CreateKeyspace(&usable);
-        let created = case.follow(env, &fail(env, "lseq list"), create, &[]);
-        assert_contains!(created, "created keyspace");
+        assert_creates_keyspace(env, &case.command(&fail(env, "lseq list"), create, &[]));
 
         let refusal = fail(env, "lseq init --rf 1");
         assert_contains!(refusal, "datacenter dc2", "nothing was changed");
         let option = refusal.split('`').find(|text| text.starts_with("--replication")).unwrap();
-        assert_contains!(succeed(env, &format!("lseq init {option}")), "created keyspace");
+        assert_creates_keyspace(env, &format!("lseq init {option}"));
     });
 }
 
 pub(super) fn initialized_cluster(case: &Case) {
-    let mut message = String::new();
-    with_mock(Cluster::new(), |env| message = succeed(env, "lseq init --rf 3"));
-    with_mock(Cluster::with_tables(), |env| {
+    with_mock(mock::with_protection_off(), |env| {
+        let message = succeed(env, "lseq status");
         assert_contains!(case.follow(env, &message, Suggestion::Doctor, &[]), "checks");
     });
 }
 
-pub(super) fn real_time_unprotected_store(case: &Case) {
+pub(super) fn sources_unprotected_store(case: &Case) {
     let mut message = String::new();
-    let cluster = Cluster::new()
+    let cluster = mock::with_protection_off()
         .each(|node| node.refuse("system_views.settings", DbError::Unauthorized, "no permission"));
-    with_mock(cluster, |env| message = succeed(env, "lseq init --rf 3"));
-    // The mock cannot keep a declaration.
-    let (env, url) = (TestEnv::with_sequence(&["orders"]), "sqlite:independent.db");
-    assert_eq!(next(&env, "orders"), 1);
-    case.follow(&env, &message, Suggestion::AddIndependentStore, &[("URL", url)]);
-    fail(&env, "lseq alloc orders");
-    assert!(next(&env.with("LSEQ_WATERMARK_STORE", url), "orders") > 1);
+    with_mock(cluster, |env| message = fail(env, "lseq status"));
+    // The mock cannot keep a new declaration.
+    let database = Database::postgres();
+    let (env, url) = (&database.env, r#""$LSEQ_SOURCE""#);
+    succeed(env, "lseq init --protection off && lseq alloc orders --create");
+    case.follow(env, &message, Suggestion::AddIndependentStore, &[("URL", url)]);
+    assert_contains!(fail(env, "lseq alloc orders"), "requires a watermark store");
+    let id = succeed(env, &format!("lseq alloc orders --watermark-store {url}"));
+    assert!(id.trim().parse::<i64>().unwrap() > 1, "{id}");
 }
 
 #[test]
@@ -103,6 +109,55 @@ pub(super) fn live_missing_keyspace(case: &Case) {
     case.follow(env, &message, Suggestion::CreateKeyspace(&nodes), &[]);
     drop(schema_lock);
     assert_eq!(env.ok(&["alloc", "orders", "--create"]), "1\n");
+}
+
+/// Returns a cluster that has issued five IDs of `orders`, and has no recorded protection, as after
+/// a plain `lseq init` of 0.1.9.
+fn undeclared() -> Live {
+    let live = Live::ready();
+    succeed(&live.new_env(), "lseq alloc orders --create --count 5");
+    let keyspace = format!("\"{}\"", live.keyspace());
+    plain(&[
+        format!("DELETE FROM {keyspace}.lseq_meta WHERE key = 'protection' IF EXISTS"),
+        format!(
+            "DELETE FROM {keyspace}.watermarks \
+             WHERE scope = 'journal/protection' AND name = 'current'"
+        ),
+    ])
+    .unwrap();
+    live
+}
+
+pub(super) fn live_undeclared_cluster(case: &Case) {
+    let live = undeclared();
+    // The host that has run `lseq init` has a copy of the declaration.
+    let env = &live.new_env();
+    let refusal = fail(env, "lseq alloc orders");
+    assert_contains!(refusal, "the store has no protection");
+    case.command(&fail(env, "lseq create users"), Suggestion::Init, &[]);
+
+    let status = fail(env, "lseq status");
+    assert_contains!(status, "protection       none");
+    case.command(&status, Suggestion::Init, &[]);
+
+    case.follow(env, &refusal, Suggestion::Init, &[]);
+    assert_eq!(env.json(&["status"])["protection"], "skip-ahead");
+    assert!(next(env, "orders") > 5);
+}
+
+/// A second cluster cannot claim ranges, so its registration cannot become a declaration.
+pub(super) fn live_registered_second_cluster(case: &Case) {
+    let (live, second) = (undeclared(), Live::ready());
+    let tables = [&live, &second].map(|live| format!("\"{}\".watermarks", live.keyspace()));
+    plain(&registration::statements([&tables[0], &tables[1]], 1, 1_700_000_000)).unwrap();
+
+    let env = live.new_env().with("LSEQ_WATERMARK_STORE", &url(second.keyspace()));
+    let refusal = fail(&env, "lseq alloc orders");
+    case.follow(&env, &refusal, Suggestion::RemoveIndependentStore, &[]);
+
+    let env = env.without("LSEQ_WATERMARK_STORE");
+    assert_eq!(env.json(&["status"])["protection"], "skip-ahead");
+    assert!(next(&env, "orders") > 5);
 }
 
 /// Allocates five IDs with `target`, and changes the row with `UPDATE counters CHANGE`.
@@ -165,34 +220,33 @@ pub(super) fn live_skipped_sequences(case: &Case) {
     assert!(report.contains("1001 sequences") && !report.contains("random batch"), "{report}");
 }
 
-/// Returns an initialized keyspace on nodes that can lose writes.
-fn default_cluster() -> Live {
+/// Returns a keyspace on nodes that can lose writes, initialized with `options`.
+fn default_cluster(options: &str) -> Live {
     let live = Live::new();
     let _schema_lock = lock_schema();
-    succeed(&live.env, "lseq init --rf 1");
+    succeed(&live.env, &format!("lseq init --rf 1 {options}"));
     live
 }
 
 pub(super) fn stock_unprotected_cluster(case: &Case) {
-    let (env, danger) = (&default_cluster().env, "danger  commitlog-periodic");
+    const WARNING: &str = "the protection is `off`";
+    let (env, danger) = (&default_cluster("--protection off").env, "danger  commitlog-periodic");
+    assert_contains!(succeed(env, "lseq init"), WARNING);
+    case.command(&fail(env, "lseq status"), Suggestion::Protect, &[]);
     let report = fail(env, "lseq doctor");
     assert_contains!(report, danger);
-    case.command(&succeed(env, "lseq init"), Suggestion::Protect, &[]);
-    case.command(&succeed(env, "lseq create orders"), Suggestion::Protect, &[]);
+
     case.follow(env, &report, Suggestion::Protect, &[]);
-    assert!(!succeed(env, "lseq create users").contains("no protection"));
-    assert!(!succeed(env, "lseq init").contains("choose a protection"));
+    assert!(!succeed(env, "lseq init").contains(WARNING));
+    assert_contains!(succeed(env, "lseq status"), "protection       skip-ahead");
     let (_, report) = shell(env, "lseq doctor");
     assert!(!report.contains(danger), "{report}");
 }
 
 pub(super) fn stock_unsafe_keys(case: &Case) {
-    let env = &default_cluster().env;
-    let declared = succeed(env, "lseq create tickets --per-key && lseq init --protection skip");
-    let created = succeed(env, "lseq create invoices --per-key");
-    for warning in [declared, created, fail(env, "lseq doctor")] {
-        case.command(&warning, Suggestion::AllowUnsafeKeys, &[]);
-    }
-    case.follow(env, &fail(env, "lseq alloc tickets:acme"), Suggestion::AllowUnsafeKeys, &[]);
+    let env = &default_cluster("").env;
+    let refusal = fail(env, "lseq create tickets --per-key");
+    case.follow(env, &refusal, Suggestion::AllowUnsafeKeys, &[]);
+    succeed(env, "lseq create tickets --per-key");
     assert_eq!(next(env, "tickets:acme"), 1);
 }

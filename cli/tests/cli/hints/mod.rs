@@ -39,14 +39,17 @@ macro_rules! cases {
 
 cases! {
     Init => sequences::missing_file,
+        #[ignore = "live: needs a Cassandra cluster"] cluster::live_undeclared_cluster,
         #[ignore = "sources: needs PostgreSQL"] recovery::sources_missing_watermark_table;
     CreateKeyspace => cluster::too_many_replicas,
         cluster::unreachable_datacenter,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
     Protect => #[ignore = "crashes: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
     Refill => recovery::both_files_lost;
-    AddIndependentStore => #[ignore = "real-time: waits for a timer of the product"]
-        cluster::real_time_unprotected_store;
+    AddIndependentStore => #[ignore = "sources: needs PostgreSQL"]
+        cluster::sources_unprotected_store;
+    RemoveIndependentStore => #[ignore = "live: needs a Cassandra cluster"]
+        cluster::live_registered_second_cluster;
     AllowUnsafeKeys => #[ignore = "crashes: needs a default Cassandra node"] cluster::stock_unsafe_keys;
     Adopt => recovery::lost_creation_record;
 

@@ -259,10 +259,7 @@ fn real_time_killed_seed_can_be_resumed() {
 }
 
 #[test]
-fn head_room_is_an_alias_of_headroom() {
-    let env = shop(TABLES);
-    for flag in ["--headroom", "--head-room"] {
-        let plan = env.ok(&["migrate", "discover", flag, "7"]);
-        assert!(plan.contains("start_value = 5008"), "{flag}: {plan}");
-    }
+fn headroom_sets_the_start_of_the_sequence() {
+    let plan = shop(TABLES).ok(&["migrate", "discover", "--headroom", "7"]);
+    assert!(plan.contains("start_value = 5008"), "{plan}");
 }

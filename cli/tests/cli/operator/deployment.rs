@@ -32,7 +32,7 @@ impl Protection {
     pub(super) fn option(self) -> &'static str {
         match self {
             Self::Off => "--protection off",
-            Self::Skip => "--protection skip",
+            Self::Skip => "--protection skip-ahead",
             Self::Independent => "--protection independent",
         }
     }
@@ -137,7 +137,7 @@ impl Deployment {
     /// Returns the command that creates a store with the current protection.
     pub(super) fn init_command(&self) -> String {
         match self.set_up.protection {
-            Protection::Off => format!("init{}", self.creation_options()),
+            Protection::Off if !self.is_cluster() => "init".to_owned(),
             protection => format!("init {}{}", protection.option(), self.creation_options()),
         }
     }
@@ -278,13 +278,12 @@ impl Deployment {
         self.servers.keys().copied().collect()
     }
 
-    pub(super) fn start_server(&mut self, host: Host, options: &str) {
-        let arguments = format!("{SERVE} {options}");
+    pub(super) fn start_server(&mut self, host: Host) {
         self.log(format!(
             "LSEQ_CONFIG={host}.toml lseq {} & pid[{host}]=$!; sleep 1",
-            arguments.trim_end().replacen(":0", &format!(":{}", transcript_port(host)), 1)
+            SERVE.replacen(":0", &format!(":{}", transcript_port(host)), 1)
         ));
-        let child = self.spawn(host, &arguments).unwrap();
+        let child = self.spawn(host, SERVE).unwrap();
         self.servers.insert(host, Served::attach(child));
     }
 

@@ -1,15 +1,16 @@
 //! Registers the watermark store, and runs clients with the wrong watermark options.
 
-use anyhow::{Result, bail, ensure};
-use rustix::process::Signal;
+use anyhow::{Result, ensure};
 
 use super::Event;
-use super::clients::{POLL_INTERVAL, SERVER_POLLS};
 use super::deployment::Host;
 use super::oracle::Counter;
 use super::scenario::Operator;
+use crate::registration::statements;
 
 const REQUIRED: &str = "requires a watermark store";
+const NEXT_TIME: &str = "SELECT max(unixepoch(), coalesce(max(position), 0) / 2 + 1) \
+    FROM watermarks WHERE scope LIKE 'journal/independent%'";
 
 impl Operator {
     /// Runs a client without the watermark store, and one with another scope.
@@ -25,31 +26,27 @@ impl Operator {
         Ok(())
     }
 
-    /// Registers the watermark store, unless that was done, by briefly running a server with
-    /// automatic recovery.
+    /// Registers the watermark store as a server of 0.1.9 did, unless that was done.
     pub(super) fn register(&mut self) -> Result<()> {
         if self.history.is_registered {
             return Ok(());
         }
-        // Otherwise that server would recover sequences without the operator's knowledge.
-        let (servers, host) = (self.prepare_planned_change()?, self.any_host());
-        self.deployment.start_server(host, "--auto-recover");
-        self.wait_for_registration(host)?;
-        self.deployment.stop_server(host, Signal::TERM);
+        let servers = self.prepare_planned_change()?;
+        let files = [self.deployment.store_file(), self.deployment.independent_file()];
+
+        // The entry must be later than any that a change of the protection has left.
+        let mut time = 0;
+        for file in &files {
+            time = time.max(self.deployment.sql(file, NEXT_TIME)?.unwrap());
+        }
+        let statements = statements(["watermarks"; 2], self.history.number(), time);
+        for (file, statement) in files.iter().zip(statements) {
+            self.deployment.sql(file, &statement.replacen("INSERT", "REPLACE", 1))?;
+        }
+
         self.history.is_registered = true;
         self.start_servers(&servers);
         Ok(())
-    }
-
-    fn wait_for_registration(&mut self, host: Host) -> Result<()> {
-        let command = format!("list {}", self.without_independent_store(host));
-        for _ in 0..SERVER_POLLS {
-            if self.deployment.lseq(host, &command)?.text.contains(REQUIRED) {
-                return Ok(());
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        bail!("the server on {host} did not register the watermark store")
     }
 
     /// Checks that a client without the watermark store is refused.

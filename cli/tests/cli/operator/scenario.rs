@@ -251,7 +251,7 @@ impl Operator {
 
     pub(super) fn start_servers(&mut self, hosts: &[Host]) {
         for &host in hosts {
-            self.deployment.start_server(host, "");
+            self.deployment.start_server(host);
             self.oracle.start_server(host);
         }
     }

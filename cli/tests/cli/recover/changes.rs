@@ -15,7 +15,7 @@ const TO_NEW: &str = "--watermark-store=sqlite:new.db";
 const DECLARE: [&str; 2] = ["init", "--protection=independent"];
 const DISPUTED: &str = "has no record of the change";
 const REPLACE: [&str; 4] = ["init", TO_NEW, "--replace-watermark-store", URL];
-const REMOVE: [&str; 3] = ["init", "--watermark-store=off", "--protection=skip"];
+const REMOVE: [&str; 3] = ["init", "--watermark-store=off", "--protection=skip-ahead"];
 
 fn delete(env: &TestEnv, file: &str) {
     std::fs::remove_file(env.path(file)).unwrap();
@@ -276,7 +276,7 @@ fn real_time_only_a_replacement_switches_to_a_copy() {
 #[test]
 #[ignore = "real-time: waits for a timer of the product"]
 fn real_time_recreated_store_does_not_override_its_independent_store() {
-    for protection in ["--protection=skip", "--watermark-store=off"] {
+    for protection in ["--protection=skip-ahead", "--watermark-store=off"] {
         let env = used().without(VARIABLE);
         delete(&env, "ids.db");
         // The second entry is later than the declaration, even within the same second.

@@ -407,9 +407,9 @@ fn real_time_hint_for_a_lost_file_refills_it() {
 fn real_time_protection_is_lifted_only_on_request() {
     let env = used().without(VARIABLE);
     env.fails(2, "needs a watermark store", &DECLARE);
-    env.fails(1, REQUIRED, &["init", "--protection=skip"]);
+    env.fails(1, REQUIRED, &["init", "--protection=skip-ahead"]);
     env.ok(&["init"]);
     env.fails(1, REQUIRED, &["alloc", "orders"]);
-    env.ok(&["init", "--protection=skip", "--watermark-store=off"]);
+    env.ok(&["init", "--protection=skip-ahead", "--watermark-store=off"]);
     assert_eq!(env.ok(&on("a", "alloc orders")), "6\n");
 }

@@ -233,17 +233,3 @@ fn live_starting_a_sequence_reads_only_its_table_until_another_shows_a_loss() {
     shop.execute("UPDATE $.counters SET value = 1 WHERE name = 'used' IF EXISTS");
     assert_contains!(plan(&[]), "used: would advance", "scanned shop.data.copy:tenant");
 }
-
-#[test]
-#[ignore = "crashes: needs a default Cassandra node"]
-fn stock_starting_a_sequence_warns_only_without_a_protection() {
-    let shop = Shop::new("first = '$.data.id'\nsecond = '$.data.id'");
-    let env = &shop.env;
-    shop.execute("INSERT INTO $.data (id) VALUES (5)");
-    let start = |name| env.run(&["recover", name, "--execute", "--complete", "--wait=0s"]);
-
-    assert_contains!(start("first"), "first: created", "the store has no protection");
-    env.ok(&["init", "--protection=skip-ahead"]);
-    let report = start("second");
-    assert!(report.contains("second: created") && !report.contains("no protection"), "{report}");
-}

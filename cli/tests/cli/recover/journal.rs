@@ -1,8 +1,9 @@
-//! Drops, moves and the registration of a watermark store hold after a restore, and when two
+//! Drops, moves and the stored registration of a watermark store hold after a restore, and when two
 //! commands run at once.
 
 use super::hosts::on;
 use crate::env::{TestEnv, finish, wait_until};
+use crate::registration;
 use crate::serve::Served;
 
 const DROPPED: &str = "it was dropped";
@@ -59,13 +60,14 @@ pub(super) fn serve(env: &TestEnv, options: &[&str]) -> Served {
     Served::attach(env.spawn(&[&["serve", "--json"], &addresses[..], options].concat()))
 }
 
-/// Registers the watermark store, and issues an ID of `orders`.
+/// Registers the watermark store as 0.1.9 did, and issues an ID of `orders`.
 fn register(env: TestEnv) -> TestEnv {
-    let server = serve(&env, &["--auto-recover"]);
-    let env = env.without(INDEPENDENT_STORE.0);
-    wait_until("the server registers it", || env.run(&["list"]).contains(REQUIRED));
-    server.client().id();
-    env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1)
+    let statements = registration::statements(["watermarks"; 2], 1, 1_700_000_000);
+    for (file, statement) in ["ids.db", "independent.db"].into_iter().zip(statements) {
+        env.execute_on(file, &statement);
+    }
+    env.ok(&["alloc", "orders"]);
+    env
 }
 
 #[track_caller]
@@ -213,7 +215,7 @@ fn move_follows_a_restore_into_new_tables() {
     for file in ["ids.db", "independent.db"] {
         env.execute_on(file, &relabel);
     }
-    assert_server_refuses(&serve(&env, &["--auto-recover"]));
+    assert_server_refuses(&serve(&env, &[]));
     assert_dropped(&env, "off");
     env.fails(1, "was moved", &on("off", &format!("{RECOVER} orders --revive --all-watermarks")));
 }
@@ -318,6 +320,18 @@ fn registration_returns_to_a_restored_store() {
     let env = env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1);
     env.ok(&on("off", "alloc tickets:acme"));
     env.without(INDEPENDENT_STORE.0).fails(1, REQUIRED, &on("off", "alloc tickets:acme"));
+}
+
+#[test]
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_declaration_takes_over_from_a_registration() {
+    let env = register(used(with_independent_store(), "off"));
+    env.ok(&["init", "--protection=independent"]);
+    assert_eq!(env.json(&["status"])["protection"], "independent");
+
+    // Unlike the registration, the declaration needs no operator after a restore.
+    restore(&env);
+    assert_eq!(issued(&env, "sqlite:ids.db"), ["4\n", "2\n"]);
 }
 
 #[test]

@@ -36,22 +36,21 @@ fn words(list: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_initialization_chooses_a_protection() {
-    assert!(arguments(JOB).contains(&"--protection=skip-ahead"));
+fn every_initialization_leaves_the_protection_to_the_default() {
+    assert!(arguments(JOB).iter().all(|word| !word.contains("--protection")));
     for file in [COMPOSE, BENCHMARKING] {
         let is_init = |line: &&str| line.contains(r#"["init""#) || line.contains("lseq init ");
         let commands: Vec<_> = file.lines().filter(is_init).collect();
         assert!(!commands.is_empty());
-        assert!(commands.iter().all(|line| line.contains("--protection")), "{commands:#?}");
+        assert!(commands.iter().all(|line| !line.contains("--protection")), "{commands:#?}");
     }
 }
 
-/// These files do not run `lseq init`, so after an upgrade their store may have no protection.
 #[test]
-fn upgraded_servers_keep_their_automatic_recovery() {
-    assert!(arguments(KUBERNETES).contains(&"--auto-recover"));
-    assert!(words(values(DOCKERFILE, "CMD")[0]).contains(&"--auto-recover".to_owned()));
-    assert_eq!(values(CONFIGURATION, "auto_recover = "), ["true"]);
+fn default_command_of_the_image_starts() {
+    let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
+    env.ok(&["init"]);
+    start_and_stop(&env, words(values(DOCKERFILE, "CMD")[0]).iter().map(String::as_str));
 }
 
 #[test]
@@ -82,15 +81,13 @@ fn packaged_service_is_recovered_with_the_documented_command() {
     let local =
         |text: &str| text.replace("/var/lib/lseq/", &directory).replace("/etc/lseq/", &directory);
     env.write("lseq.toml", &local(CONFIGURATION));
-    // Automatic recovery leaves a row that is this far behind to the operator.
     env.ok(&["create", "orders", "--config=lseq.toml"]);
-    env.ok(&["advance", "orders", "--above=5000000", "--config=lseq.toml"]);
     let server = Served::start(&env, &["--config=lseq.toml"]);
     let last = server.client().id();
     drop(server);
     env.execute("UPDATE counters SET value = 0; DELETE FROM watermarks; DELETE FROM reservations");
     let server = Served::start(&env, &["--config=lseq.toml"]);
-    super::auto_recover::wait_for_stop(&server, "orders");
+    super::repair::wait_for_stop(&server, "orders");
     let line = local(between(RECOVERY, "`sudo lseq ", "`"));
     for step in ["--publish", "--execute"] {
         env.ok(&line.split(' ').chain([step]).collect::<Vec<_>>());

@@ -1,6 +1,5 @@
 //! End-to-end tests of `lseq serve`.
 
-mod auto_recover;
 #[cfg(feature = "migrate")]
 mod data_loss;
 mod deployment;
@@ -22,6 +21,7 @@ mod power_loss;
 mod published_port;
 mod recorded;
 mod reload;
+mod repair;
 mod rollback;
 mod rotation;
 mod tickets;

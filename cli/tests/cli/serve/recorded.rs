@@ -12,6 +12,13 @@ fn words(command: &str) -> Vec<&str> {
     command.split(' ').collect()
 }
 
+/// Returns a store that neither skips ahead after a crash nor refuses keys.
+fn unprotected() -> Live {
+    let live = Live::new();
+    live.env.ok(&words("init --rf 1 --protection off"));
+    live
+}
+
 /// Runs a command, and kills the nodes as soon as it has succeeded.
 fn crash_after(env: &TestEnv, command: &str) {
     env.ok(&words(command));
@@ -22,7 +29,7 @@ fn crash_after(env: &TestEnv, command: &str) {
 #[test]
 #[ignore = "crashes: needs a Cassandra node with default settings"]
 fn one_node_files_published_evidence_and_its_recovery_survive() {
-    let live = Live::ready();
+    let live = unprotected();
     let (operator, other) = (&live.env, &live.new_env());
     operator.ok(&words("create tickets --per-key"));
     operator.ok(&words("alloc tickets:acme"));
@@ -38,7 +45,7 @@ fn one_node_files_published_evidence_and_its_recovery_survive() {
 #[test]
 #[ignore = "crashes: needs a Cassandra node with default settings"]
 fn one_node_files_decisions_survive() {
-    let live = Live::ready();
+    let live = unprotected();
     // Each check runs on a new host, which knows only what the node has kept.
     let on_new_host = |command| live.new_env().run(&words(command));
     live.env.ok(&words("create orders --max 5"));
@@ -59,9 +66,9 @@ fn one_node_files_decisions_survive() {
 #[test]
 #[ignore = "crashes: needs a Cassandra node with default settings"]
 fn one_node_files_protections_and_new_sequences_survive() {
-    let live = Live::ready();
+    let live = unprotected();
     live.env.ok(&["create", UNDAMAGED]);
-    crash_after(&live.env, "init --protection skip");
+    crash_after(&live.env, "init --protection skip-ahead");
     crash_after(&live.env, "create orders");
     assert_eq!(live.new_env().ok(&words("alloc orders")), "1000001\n");
     assert_undamaged_continues(&live.env);

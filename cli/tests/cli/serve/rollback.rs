@@ -16,9 +16,10 @@ use crate::live::{Live, column, plain};
 use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
 
 /// Creates a keyspace with a replica on every node, and the sequences `orders` and [`UNDAMAGED`].
+/// Its protection is `off`, so only the watermarks reveal a loss.
 fn keyspace() -> Live {
     let live = Live::new();
-    live.env.ok(&["init", "--rf", &node_count().to_string(), "-q"]);
+    live.env.ok(&["init", "--rf", &node_count().to_string(), "--protection=off", "-q"]);
     live.env.ok(&["create", "orders", UNDAMAGED]);
     live
 }

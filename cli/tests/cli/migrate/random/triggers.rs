@@ -78,7 +78,7 @@ impl Migration<'_> {
             session.run(code).unwrap();
         }
         // The plan is written even if it is incomplete, and operators may overlook the exit code.
-        let _ = self.step("discover --head-room 10 -o");
+        let _ = self.step("discover --headroom 10 -o");
         self.step("seed --execute").unwrap();
         // In MySQL and SQLite, a counter fence starts to allow explicit IDs at cutover.
         let step = if self.fixture.url().starts_with("postgres") { "fence" } else { "cutover" };
@@ -95,7 +95,7 @@ impl Migration<'_> {
     fn verify_unedited(&self, sql: &str) -> Result<(), String> {
         let mut session = self.reset(sql);
         for step in [
-            "discover --head-room 50 -o",
+            "discover --headroom 50 -o",
             "seed --execute",
             "fence --execute --measure 1ms",
             "verify",

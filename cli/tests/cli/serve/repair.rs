@@ -1,23 +1,22 @@
-//! `--auto-recover`, with a SQLite store that is restored under a running server.
+//! A server repairs a restored SQLite store from its declared watermark store.
 
 use scylla::errors::DbError;
 use serde_json::Value;
 use sqlx::{Connection as _, PgConnection};
 use test_support::assert_contains;
-use test_support::mock_cql::Cluster;
 use tokio::runtime::Runtime;
 
 use super::tickets::Tickets;
 use super::{Client, Served};
 use crate::env::{TestEnv, wait_until};
+use crate::mock;
 
 const RECOVERING: &str = "is being recovered";
 
-/// Creates a store with the sequence `orders`, and a watermark store.
+/// Creates a store with the sequence `orders` and the protection `independent`.
 fn deployment() -> TestEnv {
-    let env = TestEnv::embedded();
-    env.ok(&["--store=sqlite:independent.db", "init"]);
-    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    env.ok(&["init", "--protection=independent"]);
     env.ok(&["create", "orders"]);
     env
 }
@@ -73,7 +72,11 @@ fn retry(server: &Served, mut request: impl FnMut(&mut Client) -> Result<i64, St
 }
 
 fn next_order(client: &mut Client) -> Result<i64, String> {
-    let reply = client.request("INCR orders");
+    next(client, "orders")
+}
+
+fn next(client: &mut Client, name: &str) -> Result<i64, String> {
+    let reply = client.request(&format!("INCR {name}"));
     reply.strip_prefix(':').map(|id| id.parse().unwrap()).ok_or(reply)
 }
 
@@ -89,7 +92,7 @@ pub(super) fn wait_for_stop(server: &Served, name: &str) -> String {
     reply
 }
 
-/// The recovery would reissue IDs that are missing from the watermark store.
+/// A repair would reissue IDs that are missing from the watermark store.
 #[test]
 fn clients_without_the_independent_store_are_refused() {
     const REQUIRED: &str = "requires a watermark store that this client does not use";
@@ -98,12 +101,10 @@ fn clients_without_the_independent_store_are_refused() {
     let store = format!("sqlite:{}", env.path("ids.db").display());
     let without = TestEnv::bare().with("LSEQ_STORE", &store);
     without.write("keys.csv", "acme,5\n");
-    without.ok(&["alloc", "orders"]);
-    let _server = Served::start(&env, &["--auto-recover"]);
-    wait_until("the server registers it", || without.run(&["list"]).contains(REQUIRED));
 
     let before = env.ok(&["list", "--json"]);
     for command in [
+        "list",
         "alloc orders",
         "alloc tickets --key acme",
         "import tickets keys.csv",
@@ -127,7 +128,7 @@ fn clients_without_the_independent_store_are_refused() {
 fn sequences_and_keys_continue_after_a_restore() {
     let env = deployment();
     let tickets = Tickets::create(&env);
-    let server = Served::start(&env, &["--auto-recover"]);
+    let server = Served::start(&env, &[]);
     let keys = ["before", "both", "after"].map(str::to_owned);
     tickets.assert_continue(&server, &keys[..2]);
     env.copy("ids.db", "backup.db");
@@ -140,20 +141,17 @@ fn sequences_and_keys_continue_after_a_restore() {
         assert_eq!(retry(&server, |client| tickets.next(client, key)), 0, "the gap in {key}");
     }
     // The buffer hides the restore from requests, so the server must find it by itself.
-    for name in ["orders", "tickets"] {
-        wait_until(name, || sample(&server, "auto_recoveries_total", name) == Some(1));
-    }
-    let next = retry(&server, next_order);
-    assert!(next > last, "{next}");
-    for name in ["orders", "tickets"] {
+    wait_until("the repair", || sample(&server, "auto_recoveries_total", "orders") == Some(1));
+    let id = retry(&server, next_order);
+    assert!(id > last, "{id}");
+    // Two keys have lost numbers, and each counts as a repair.
+    for (name, count) in [("orders", 1), ("tickets", 2)] {
+        assert_eq!(sample(&server, "auto_recoveries_total", name), Some(count), "{name}");
         let status = status_of(&server, name);
         let recovery = &status["auto_recovered"];
-        assert_eq!((&recovery["skipped"], &recovery["count"]), (&"0".into(), &1.into()));
+        assert_eq!((&recovery["skipped"], &recovery["count"]), (&"0".into(), &count.into()));
         assert_eq!(status["problem"], Value::Null);
     }
-    wait_until("`lseq explain` knows the recovery", || {
-        env.run(&["explain", "orders", &last.to_string()]).contains("automatic")
-    });
 }
 
 #[test]
@@ -162,8 +160,7 @@ fn server_that_starts_after_a_restore_recovers_without_a_request() {
     env.copy("ids.db", "backup.db");
     env.ok(&["alloc", "orders", "--count=500"]);
     restore(&env);
-    env.write("lseq.toml", "[serve]\nauto_recover = true");
-    let server = Served::start(&env, &["--config=lseq.toml", "--only=orders"]);
+    let server = Served::start(&env, &["--only=orders"]);
     wait_until("the sequence is open", || {
         assert_ne!(sample(&server, "stopped", "orders"), Some(1));
         status_of(&server, "orders")["server"]["state"] == "ready"
@@ -174,28 +171,33 @@ fn server_that_starts_after_a_restore_recovers_without_a_request() {
 
 #[test]
 #[ignore = "real-time: depends on a short timeout"]
-fn real_time_every_protocol_asks_for_a_retry_during_a_recovery() {
+fn real_time_every_protocol_asks_for_a_retry_while_a_repair_cannot_write() {
+    const UNAVAILABLE: &str = "was not available";
     let env = deployment();
     env.copy("ids.db", "backup.db");
     env.ok(&["alloc", "orders"]);
     restore(&env);
-    // The recovery cannot write until this transaction ends.
+    // The repair cannot write until this transaction ends.
     let writer = env.execute("BEGIN IMMEDIATE");
-    let arguments = ["serve", "--auto-recover", "--wait=1s"];
+    let arguments = ["serve", "--wait=1s"];
     let server = Served::start_exactly(env.command(&[]), arguments.into_iter());
-    wait_until(RECOVERING, || server.client().request("INCR orders").contains(RECOVERING));
+    assert_contains!(server.client().request("INCR orders"), UNAVAILABLE);
     let (code, body) = Client::connect(server.http).http("POST /v1/sequences/orders/ids", "");
-    assert!(code == 503 && body.contains(RECOVERING), "{body}");
+    assert!(code == 503 && body.contains(UNAVAILABLE), "{body}");
     let error = Runtime::new().unwrap().block_on(async {
         let url = format!("postgres://test@{}/ids", server.postgres);
         let mut postgres = PgConnection::connect(&url).await.unwrap();
         sqlx::query("SELECT nextval('orders')").execute(&mut postgres).await.unwrap_err()
     });
-    assert_contains!(format!("{error:?}"), "53000", RECOVERING);
-    assert_eq!(status_of(&server, "orders")["problem"]["kind"], "recovering");
-    assert_eq!(sample(&server, "stopped", "orders"), Some(0));
+    assert_contains!(format!("{error:?}"), "53000", UNAVAILABLE);
+    assert_ne!(sample(&server, "stopped", "orders"), Some(1));
     drop(writer);
-    wait_until("the sequence continues", || next_order(&mut server.client()).is_ok());
+    let mut id = Err(String::new());
+    wait_until("the sequence continues", || {
+        id = next_order(&mut server.client());
+        id.is_ok()
+    });
+    assert!(id.unwrap() > 1);
 }
 
 #[test]
@@ -208,7 +210,7 @@ fn drop_that_was_undone_is_repeated_until_a_revival() {
         env.ok(&["drop", name, "--yes"]);
     }
     restore(&env);
-    let server = Served::start_exactly(env.command(&[]), ["serve", "--auto-recover"].into_iter());
+    let server = Served::start_exactly(env.command(&[]), ["serve"].into_iter());
     for name in ["orders", "unused"] {
         assert!(server.client().request(&format!("INCR {name}")).starts_with('-'));
     }
@@ -220,33 +222,21 @@ fn drop_that_was_undone_is_repeated_until_a_revival() {
     });
 }
 
-/// Restores a backup that lacks a number of the key `busy`, after `prepare`, and starts a server.
-/// The key `idle` is older than the watermark store.
-fn lose_a_number(prepare: impl FnOnce(&TestEnv)) -> Served {
+#[test]
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_keys_that_are_older_than_the_watermark_store_need_no_operator() {
     let env = TestEnv::embedded();
     env.ok(&["alloc", "tickets", "--key=idle", "--create"]);
-    env.ok(&["--store=sqlite:independent.db", "init"]);
     let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
-    prepare(&env);
+    env.ok(&["init", "--protection=independent"]);
     env.copy("ids.db", "backup.db");
     env.ok(&["alloc", "tickets:busy"]);
     restore(&env);
-    let server = Served::start(&env, &["--auto-recover"]);
-    wait_until("the server has decided", || {
-        !server.client().request("INCR tickets:busy").contains(RECOVERING)
-    });
-    server
-}
 
-fn import_all_keys(env: &TestEnv) {
-    env.write("keys.csv", &env.ok(&["keys", "tickets"]));
-    env.ok(&["import", "tickets", "keys.csv"]);
-}
-
-#[test]
-fn keys_that_the_independent_store_lacks_need_an_operator() {
-    lose_a_number(|_| ()).wait_for_log("the watermark store lacks", 1);
-    lose_a_number(import_all_keys).wait_for_log("recovered the sequence automatically", 1);
+    let server = Served::start(&env, &[]);
+    for key in ["busy", "idle"] {
+        assert_eq!(retry(&server, |client| next(client, &format!("tickets:{key}"))), 2, "{key}");
+    }
 }
 
 #[test]
@@ -254,14 +244,16 @@ fn unfinished_recovery_of_an_operator_is_not_cut_short() {
     let env = deployment();
     env.ok(&["alloc", "tickets", "--key=acme", "--create"]);
     env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
-    let server = Served::start(&env, &["--auto-recover"]);
+    let server = Served::start(&env, &[]);
     wait_for_stop(&server, "tickets:acme");
     server.wait_for_log("it awaits an operator's recovery", 1);
 }
 
 #[test]
-fn without_the_option_a_restore_stops_the_sequence() {
-    let env = deployment();
+fn without_the_declaration_a_restore_stops_the_sequence() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&["--store=sqlite:independent.db", "init"]);
+    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
     env.copy("ids.db", "backup.db");
     let server = Served::start(&env, &[]);
     server.client().id();
@@ -275,23 +267,20 @@ fn without_the_option_a_restore_stops_the_sequence() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
-fn status_gives_the_verdict_of_doctor_for_this_server() {
-    let cluster = Cluster::with_tables().each(|node| {
+fn status_gives_the_verdict_of_doctor() {
+    let cluster = mock::with_protection_off().each(|node| {
         node.refuse("system_views.settings", DbError::Unauthorized, "no SELECT permission");
     });
     let runtime = Runtime::new().unwrap();
     let running = runtime.block_on(cluster.start());
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
     env.write("lseq.toml", "doctor.accept = ['paxos-v1']");
-    for (option, level) in [("--auto-recover", "advice"), ("--no-password", "danger")] {
-        let arguments = ["serve", "--config=lseq.toml", option];
-        let server = Served::start_exactly(env.command(&[]), arguments.into_iter());
-        wait_until("the store is examined", || !status(&server)["doctor"].is_null());
-        let findings = status(&server)["doctor"]["findings"].take();
-        let level_of = |id| {
-            findings.as_array().unwrap().iter().find(|it| it["id"] == id).map(|it| &it["level"])
-        };
-        assert_eq!(level_of("commitlog-periodic"), Some(&level.into()));
-        assert_eq!(level_of("paxos-v1"), None);
-    }
+    let arguments = ["serve", "--config=lseq.toml"];
+    let server = Served::start_exactly(env.command(&[]), arguments.into_iter());
+    wait_until("the store is examined", || !status(&server)["doctor"].is_null());
+    let findings = status(&server)["doctor"]["findings"].take();
+    let level_of =
+        |id| findings.as_array().unwrap().iter().find(|it| it["id"] == id).map(|it| &it["level"]);
+    assert_eq!(level_of("commitlog-periodic"), Some(&"danger".into()));
+    assert_eq!(level_of("paxos-v1"), None);
 }
