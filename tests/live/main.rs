@@ -16,6 +16,7 @@ mod lease;
 mod naive_client;
 mod outages;
 mod per_key;
+mod protection;
 mod proxy;
 mod scan;
 mod stops;

@@ -2,6 +2,9 @@
 //! `LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3` and run
 //! `cargo test -p lamport-seq-cli --test cli -- --ignored live`.
 
+#[cfg(all(unix, feature = "serve"))]
+mod protection;
+
 use std::process::{Child, Output};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
@@ -261,6 +264,7 @@ fn live_init_is_idempotent() {
     INSERT INTO "[KEYSPACE]".lseq_meta (key, value) VALUES ('format', '1') IF NOT EXISTS;
     --- exit 0
     note: nothing was changed: this was a dry run
+    note: the protection would be `skip-ahead`
     "#);
     live.env.fails(1, "there is no keyspace", &["list"]);
     let applied = live.init(&["--replication", &format!("{datacenter}={}", replicas())]);
@@ -295,10 +299,7 @@ fn assert_matches_sqlite(commands: &str) {
             on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
         // Only a cluster with a periodic commit log prints these.
         let wait = "note: waiting until the change is on the cluster's disks (about 15 s)\n";
-        let unprotected = "warning: the store has no protection, so a crash can cause duplicate \
-            IDs; run `lseq init --protection skip-ahead`, or see docs/guarantee.md for the \
-            alternative\n";
-        let shown = live.run(&words).replace(wait, "").replace(unprotected, "");
+        let shown = live.run(&words).replace(wait, "");
         assert_eq!(shown.trim_end_matches("--- exit 0\n"), expected, "{command}");
     }
 }
@@ -382,7 +383,7 @@ fn live_eight_processes_share_one_sequence() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_nodes_eight_processes_survive_a_node_crash() {
     let live = Live::new();
-    live.env.ok(&["init", "--rf=3", "--protection=skip-ahead"]);
+    live.env.ok(&["init", "--rf=3"]);
     live.env.ok(&["create", "s", UNDAMAGED]);
     let threads = spawn_clients(&live);
     let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;

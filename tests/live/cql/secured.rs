@@ -4,15 +4,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
+use lamport_seq::{Client, Definition, Error, StoreHandle};
 use test_support::{SharedBuffer, assert_contains, assert_matches, certificate};
 use tracing::Level;
 
 use super::forwarder::Forwarder;
 use super::{at, deadline, fresh, name};
-use crate::support::{init, run};
+use crate::support::{TIMEOUT, init, run};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -108,7 +108,7 @@ async fn secured_the_grants_suffice_for_a_client() {
     let client = CqlStore::connect(client).await.unwrap();
     client.check(deadline()).await.unwrap();
     let orders = name("suffices");
-    let row = fresh(lamport_seq::Definition::default());
+    let row = fresh(Definition::default());
     assert!(client.confirm_absent(&orders, deadline()).await.unwrap());
     let creation = client.write_birth(&orders, row.created.unwrap(), None, deadline()).await;
     assert_eq!(creation.unwrap(), Swapped::Applied);
@@ -130,13 +130,31 @@ async fn secured_missing_privilege_is_reported() {
     let client = encrypted().user("reads_only").password("change me");
     let client = CqlStore::connect(client).await.unwrap();
     client.check(deadline()).await.unwrap();
-    let (missing, row) = (name("none"), fresh(lamport_seq::Definition::default()));
+    let (missing, row) = (name("none"), fresh(Definition::default()));
     let moved = client.swap(&missing, &row, Change::Move { to: at(9, 1) }, deadline());
     let error = moved.await.unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::Refused);
     let message = format!("{:#}", anyhow::Error::from(error.clone()));
     assert!(message.contains("MODIFY permission"), "{message}");
     assert!(error.hint().unwrap().contains("grants.cql"), "{message}");
+}
+
+#[tokio::test]
+#[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
+async fn secured_s32_only_a_role_that_can_use_the_journal_reserves() {
+    let admin = CqlStore::connect(superuser()).await.unwrap();
+    init(&admin, Some(1), false).await;
+    let take_id = async |role: &str, omitted| {
+        grant(&admin, role, omitted).await;
+        let store = CqlStore::connect(encrypted().user(role).password("change me")).await?;
+        let client = Client::from_handle(StoreHandle::new(store)).await?;
+        let open = client.sequence("journal").timeout(TIMEOUT);
+        open.create_if_missing(Definition::default()).await?.next_id().await
+    };
+
+    assert_eq!(take_id("with_journal", "").await.unwrap(), 1);
+    let error = take_id("without_journal", "watermarks").await.unwrap_err();
+    assert_contains!(error.hint().unwrap(), "grants.cql");
 }
 
 #[tokio::test]

@@ -10,11 +10,12 @@ mod servers;
 
 use std::time::Duration;
 
-use lamport_seq::Error;
+use lamport_seq::__private::open_sequence;
 use lamport_seq::recovery::Declaration;
 use lamport_seq::store::cql::Schema;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::{Store, StoreErrorKind};
+use lamport_seq::{Definition, Error, StoreHandle};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, MockNode, Running, SAFE};
 use tokio::time::Instant;
@@ -63,6 +64,21 @@ async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
     running.connect().await.unwrap().check(within(60_000)).await.unwrap();
     let (statements, _) = plan(&running).await;
     assert!(statements.is_empty(), "nothing is missing: {statements:?}");
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s32_a_role_that_cannot_read_the_declaration_opens_no_sequence() {
+    let cluster = Cluster::with_tables().each(|node| {
+        node.declare_off();
+        node.refuse("shop.watermarks", DbError::Unauthorized, "User app has no SELECT permission");
+    });
+    let running = cluster.start().await;
+    let store = StoreHandle::new(running.connect().await.unwrap());
+
+    let open = open_sequence(&store, "orders").create_if_missing(Definition::default());
+    assert_contains!(open.await.unwrap_err().hint().unwrap(), "grants.cql");
+    assert!(running.requests("INSERT").is_empty());
 }
 
 /// The mock nodes report no start time, like cql-proxy.

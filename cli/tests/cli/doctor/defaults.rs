@@ -11,6 +11,7 @@ use crate::env::TestEnv;
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn unread_settings_fail_until_the_operator_says_otherwise() {
     let cluster = Cluster::with_tables().each(|node| {
+        node.declare_off();
         node.refuse("system_views.settings", DbError::Unauthorized, "no SELECT permission");
     });
     let runtime = Runtime::new().unwrap();
@@ -26,22 +27,10 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
     let added = env.run(&["doctor", "--fail-on=advice", "--config=lseq.toml", "--accept=moved"]);
     assert_contains!(added, "`--accept moved,", r#"`accept = ["clocks", ""#);
     assert_contains!(env.read("lseq.prom"), r#"{id="commitlog-periodic",level="danger"} 1"#);
-    assert_contains!(
-        env.run(&["init"]),
-        "a crash can cause duplicate IDs",
-        "--protection skip-ahead"
-    );
 
-    let passes = |options: &[&str]| env.ok(&[&["doctor", "--fail-on=danger"], options].concat());
-    passes(&["--accept=commitlog-periodic"]);
-    assert_contains!(passes(&["--auto-recover"]), "advice  commitlog-periodic", "skip a million");
+    env.ok(&["doctor", "--fail-on=danger", "--accept=commitlog-periodic"]);
     env.write("lseq.toml", "doctor.accept = ['paxos-v1']");
     let accepted = env.run(&["doctor", "-q", "--config=lseq.toml"]);
     assert_contains!(accepted, "danger  commitlog-periodic");
     assert!(!accepted.contains("paxos-v1"), "{accepted}");
-    env.ok(&["--store=sqlite:independent.db", "init"]);
-    env.write("lseq.toml", "watermark_store = 'sqlite:independent.db'\nserve.auto_recover = true");
-    assert_contains!(passes(&["--config=lseq.toml"]), "sequences and keys continue");
-    env.write("lseq.toml", "serve.auto_recover = false");
-    assert_contains!(env.run(&["doctor", "--config=lseq.toml"]), "danger  commitlog-periodic");
 }

@@ -66,7 +66,7 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     let client = env("lseq_client", "change me");
     let found = findings(&client);
     let periodic = with_id(&found, "commitlog-periodic");
-    assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
+    assert_eq!(periodic[0]["level"], "advice", "{found:#?}");
     assert_contains!(periodic[0]["problem"], "could not be read");
     let verdict = client.output(&["doctor", "--json"]).stdout;
     let verdict = String::from_utf8(verdict).unwrap();
@@ -83,14 +83,14 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     wait_until("all checks can run", || !findings(&client).iter().any(|found| is_unseen(&found)));
     let found = findings(&client);
     let periodic = with_id(&found, "commitlog-periodic");
-    assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
+    assert_eq!(periodic[0]["level"], "advice", "{found:#?}");
     assert_eq!(periodic[0]["mend"], serde_json::json!(["commitlog_sync: batch"]));
     assert_eq!(with_id(&found, "superuser"), Vec::<Value>::new());
 
     administer(&[format!("REVOKE MODIFY ON {KEYSPACE}.watermarks FROM lseq_client")]);
     let missing_grants = || {
         let mut found = with_id(&findings(&client), "watermark-unavailable");
-        found.retain(|finding| finding["level"] == "advice");
+        found.retain(|finding| finding["level"] == "outage");
         found
     };
     wait_until("the missing grant is reported", || !missing_grants().is_empty());
@@ -135,9 +135,7 @@ fn secured_doctor_fixes_under_replicated_system_auth() {
 #[ignore = "secured: needs a Cassandra with password and TLS"]
 fn secured_revoking_access_to_reservation_records_loses_no_ids() {
     prepared();
-    // The role cannot read the nodes' settings, so the guard warns that the store has no protection.
-    let filter = "lamport_seq=warn,lamport_seq::evidence::guard=error";
-    let client = env("lseq_client", "change me").with("RUST_LOG", filter);
+    let client = env("lseq_client", "change me").with("RUST_LOG", "lamport_seq=warn");
     let mut lseq = client.spawn(&["alloc", "orders", "--count", "3000", "--block", "1"]);
     let ids = BufReader::new(lseq.stdout.take().unwrap()).lines();
     let mut ids = ids.map(|id| id.unwrap().parse::<i64>().unwrap());

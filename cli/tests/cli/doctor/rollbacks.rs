@@ -142,10 +142,10 @@ fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
     assert_eq!([&rollback[0]["level"], &rollback[1]["level"]], ["danger", "unseen"]);
     assert_eq!(texts(&rollback[0]["mend"]), ["lseq recover"]);
     let missing = with_id(&found, "watermark-unavailable");
-    assert_eq!(missing[0]["level"], "advice");
+    assert_eq!(missing[0]["level"], "outage");
     // The table has held the declaration, which only a recovery brings back.
     live.env.fails(1, "the store has lost its contents", &["init"]);
-    fresh_host.ok(&["recover", "--execute"]);
+    fresh_host.ok(&["recover", "--complete", "--execute"]);
     // Adding a table counts as a schema change that calls for a repair.
     let found = unexpected_findings(&live.env);
     assert!(found.iter().all(|finding| finding["id"] == "repair-old"), "{found:#?}");

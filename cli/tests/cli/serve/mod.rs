@@ -66,7 +66,10 @@ impl Served {
     }
 
     /// Starts a server with `lseq` and exactly these arguments, apart from its addresses.
-    fn start_exactly<'a>(mut lseq: Command, arguments: impl Iterator<Item = &'a str>) -> Self {
+    pub(crate) fn start_exactly<'a>(
+        mut lseq: Command,
+        arguments: impl Iterator<Item = &'a str>,
+    ) -> Self {
         lseq.args(on_free_ports(arguments)).arg("--json");
         Self::attach(lseq.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
     }

@@ -25,35 +25,14 @@ const RECOVERED: &str = "recovered the sequence automatically";
 /// The server that buffers almost no IDs.
 const SMALL_BLOCKS: usize = 1;
 
-/// What lets the servers continue after lost writes.
-#[derive(Clone, Copy)]
-enum Setup {
-    /// The store has `--protection skip-ahead`.
-    SkipAhead,
-    /// The store has no protection, and the servers have `--auto-recover`.
-    AutoRecover,
-}
+/// The first server takes large blocks of a busy sequence, and the second the smallest ones.
+const SERVERS: [&str; 2] = ["serve", "serve --block-size=1..10"];
 
-impl Setup {
-    fn keyspace(self) -> Live {
-        let live = Live::new();
-        let replicas = node_count().to_string();
-        match self {
-            Self::SkipAhead => live.env.ok(&["init", "--rf", &replicas, "--protection=skip-ahead"]),
-            Self::AutoRecover => live.env.ok(&["init", "--rf", &replicas]),
-        };
-        live
-    }
-
-    /// The first server takes large blocks of a busy sequence, and the second the smallest ones.
-    fn servers(self) -> [&'static str; 2] {
-        match self {
-            Self::SkipAhead => ["serve", "serve --block-size=1..10"],
-            Self::AutoRecover => {
-                ["serve --auto-recover", "serve --auto-recover --block-size=1..10"]
-            }
-        }
-    }
+/// Creates a store without any option about its protection.
+fn keyspace() -> Live {
+    let live = Live::new();
+    live.env.ok(&["init", "--rf", &node_count().to_string()]);
+    live
 }
 
 /// Lets all nodes lose the writes of a few seconds.
@@ -65,7 +44,7 @@ fn cut_power() -> Vec<Fault> {
 }
 
 /// Creates `count` sequences, a quarter of them strict, and starts the servers.
-fn deploy(setup: Setup, hosts: [TestEnv; 2], count: usize) -> Deployment {
+fn deploy(hosts: [TestEnv; 2], count: usize) -> Deployment {
     let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
     let (buffered, strict) = names.split_at(count - count.div_ceil(4));
     let create = |argument: &str, names: &[String]| {
@@ -80,7 +59,7 @@ fn deploy(setup: Setup, hosts: [TestEnv; 2], count: usize) -> Deployment {
     });
 
     // After more than two blocks, the second server must have reserved again.
-    Deployment::start(hosts, setup.servers(), Load { clients: 2, names, successes: 21 })
+    Deployment::start(hosts, SERVERS, Load { clients: 2, names, successes: 21 })
 }
 
 /// Runs `work` while both servers issue IDs of every sequence, and asserts that none repeats.
@@ -116,21 +95,11 @@ fn crash_during_recovery(deployment: &Deployment, faults: Vec<Fault>) -> Vec<Fau
     disks.cut_power()
 }
 
+/// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_sequences_skip_ahead() {
-    assert_sequences_skip_ahead(Setup::SkipAhead);
-}
-
-#[test]
-#[ignore = "crashes: needs a Cassandra cluster with default settings"]
-fn stock_files_auto_recover_skips_ahead() {
-    assert_sequences_skip_ahead(Setup::AutoRecover);
-}
-
-/// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
-fn assert_sequences_skip_ahead(setup: Setup) {
-    let live = setup.keyspace();
+    let live = keyspace();
     let hosts = [(); 2].map(|()| live.new_env());
     // These commands wait for the disks, so they run at once.
     let deployment = thread::scope(|scope| {
@@ -139,7 +108,7 @@ fn assert_sequences_skip_ahead(setup: Setup) {
             live.env.ok(&["create", "dropped", "--timeout=2m"]);
             live.env.ok(&["drop", "dropped", "--yes", "--timeout=2m"]);
         });
-        deploy(setup, hosts, setting("LSEQ_TEST_SEQUENCES", 4))
+        deploy(hosts, setting("LSEQ_TEST_SEQUENCES", 4))
     });
 
     under_load(&deployment, || {
@@ -198,11 +167,11 @@ fn host_with_independent_store(live: &Live) -> TestEnv {
 #[test]
 #[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn stock_files_keys_continue_from_an_independent_store() {
-    let live = Setup::AutoRecover.keyspace();
+    let live = keyspace();
     let hosts = [(); 2].map(|()| host_with_independent_store(&live));
     let other_host = host_with_independent_store(&live);
     let tickets = &Tickets::create(&hosts[0]);
-    let deployment = &deploy(Setup::AutoRecover, hosts, 4);
+    let deployment = &deploy(hosts, 4);
     let keys: Vec<_> = (0..setting("LSEQ_TEST_KEYS", 16)).map(|key| format!("k{key}")).collect();
     let (failures, gaps) = (&AtomicUsize::new(0), &AtomicUsize::new(0));
     let use_keys = |keys: &[String]| {
@@ -265,8 +234,8 @@ fn without_network(work: impl FnOnce()) {
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_harmless_faults_cause_no_skip() {
-    let live = Setup::SkipAhead.keyspace();
-    let deployment = deploy(Setup::SkipAhead, [(); 2].map(|()| live.new_env()), 4);
+    let live = keyspace();
+    let deployment = deploy([(); 2].map(|()| live.new_env()), 4);
     under_load(&deployment, || {
         for node in all_nodes() {
             nodetool(&node.to_string(), ["drain"]);
@@ -295,7 +264,8 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
 fn three_nodes_files_which_failures_lose_reservations() {
     const SEQUENCES: usize = 20;
     // A protection would hide the losses.
-    let live = Live::ready();
+    let live = Live::new();
+    live.env.ok(&["init", "--rf=3", "--protection=off"]);
     live.env.ok(&["create", UNDAMAGED]);
     let lose = |case: &str, crashed: &[usize], down: Option<usize>| {
         let names: Vec<_> = (0..SEQUENCES).map(|number| format!("{case}-{number}")).collect();

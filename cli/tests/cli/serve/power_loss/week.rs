@@ -196,7 +196,7 @@ fn three_nodes_files_an_ordinary_week_needs_no_operator() {
         latest: Mutex::default(),
         is_over: AtomicBool::new(false),
     };
-    week.live.env.ok(&["init", "--rf=3", "--protection=skip-ahead"]);
+    week.live.env.ok(&["init", "--rf=3"]);
     week.live.env.ok(&["create", UNDAMAGED]);
     let options = BTreeMap::from(SEQUENCES);
     for_each_sequence(|name| week.live.env.ok(&[&["create", name], options[name]].concat()));
