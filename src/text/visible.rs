@@ -85,7 +85,7 @@ pub fn shell_word(word: &str) -> String {
         return ansi_quoted(word);
     }
     let is_plain = |c: char| c.is_alphanumeric() || "_-./:@%+,=".contains(c);
-    if word.chars().all(is_plain) {
+    if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', r"'\''"))
@@ -174,6 +174,11 @@ mod tests {
         ] {
             assert_eq!(line_at(text, at), expected);
         }
+    }
+
+    #[test]
+    fn an_empty_word_is_quoted() {
+        assert_eq!(shell_word(""), "''");
     }
 
     /// Commands in hints must work when pasted into a shell.
