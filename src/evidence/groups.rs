@@ -1,4 +1,4 @@
-//! Says how many nodes must be down together to lose a write, and whose rows that affects (S42).
+//! Says how many nodes must be down together to lose a write, and whose rows that affects (S24).
 //!
 //! A *group* is a set of nodes that share rows. Its *limit* is the number of them that count as a
 //! possible loss if they were down together.
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn s42_a_loss_is_two_of_up_to_five_replicas_three_of_six_and_four_of_nine() {
+    fn s24_a_loss_is_two_of_up_to_five_replicas_three_of_six_and_four_of_nine() {
         assert_eq!([1, 2, 3, 4, 5, 6, 7, 8, 9].map(limit_of), [1, 2, 2, 2, 2, 3, 3, 4, 4]);
     }
 }

@@ -4,7 +4,7 @@
 //! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
 //! only if that [is still current](Guard::is_current) at its end. Automatic recovery asks for the
 //! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
-//! A sequence whose own replicas had no loss needs no release (S42).
+//! A sequence whose own replicas had no loss needs no release (S24).
 //!
 //! `protocol/protection/skip.rs` explains why this prevents duplicates.
 
@@ -48,7 +48,7 @@ pub(crate) enum Method {
 /// What other clients have recorded in the journal, as far as it is new to this one.
 pub(super) struct Recorded {
     pub(super) start_times: BTreeMap<Uuid, NodeStatus>,
-    /// The checksum of a ring (S42).
+    /// The checksum of a ring (S24).
     pub(super) ring: Option<Uuid>,
 }
 
@@ -488,7 +488,7 @@ impl Guard {
     }
 
     /// Notes that the journal has this checksum of the ring. From the next poll on, only a row's
-    /// own replicas can make it wait or skip (S42).
+    /// own replicas can make it wait or skip (S24).
     pub(crate) fn set_recorded_ring(&self, checksum: Uuid) {
         lock(&self.state).restarts.recorded_ring = Some(checksum);
     }

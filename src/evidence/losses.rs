@@ -1,4 +1,4 @@
-//! The possible losses that a store handle has seen, and the rows that they affect (S24, S42).
+//! The possible losses that a store handle has seen, and the rows that they affect (S24).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Decides from the start times of the nodes which rows may have lost writes (S24, S42). Performs
+//! Decides from the start times of the nodes which rows may have lost writes (S24). Performs
 //! no I/O.
 //!
 //! A node's status says when it `started`, and when it was last `seen` running. A node that does
@@ -106,7 +106,7 @@ impl Restarts {
     }
 
     /// Limits a loss to a row's own replicas only in the recorded ring. In any other, the row may
-    /// have moved away from the nodes that lost its writes (S42).
+    /// have moved away from the nodes that lost its writes (S24).
     fn update_ring(&mut self, nodes: &Nodes) {
         if let Some(ring) = &nodes.ring {
             let outdated = self.recorded_ring.take_if(|recorded| *recorded != ring.checksum());

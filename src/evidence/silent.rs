@@ -1,4 +1,4 @@
-//! Decides what it means if too many nodes of a group do not respond to a poll (S24, S42).
+//! Decides what it means if too many nodes of a group do not respond to a poll (S24).
 //!
 //! Such nodes are *hidden*: they may have crashed together, and already serve as replicas again,
 //! because a node does that before it responds to clients. Their rows therefore wait, normally

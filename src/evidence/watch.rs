@@ -76,7 +76,7 @@ impl Guard {
     }
 
     /// Returns the checksum of the ring that clients have recorded, if this is the first of the
-    /// polls that has a ring to compare it with (S42).
+    /// polls that has a ring to compare it with (S24).
     async fn read_ring(&self, nodes: &Nodes, previous: &Nodes) -> Result<Option<Uuid>, StoreError> {
         if !self.skips() || nodes.ring.is_none() || previous.ring.is_some() {
             return Ok(None);

@@ -87,7 +87,6 @@
 //! | S39 | A restore that one sequence proves stops the others too | `protection/restore.rs` |
 //! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `protection/open.rs` |
 //! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
-//! | S42 | In a recorded ring, only a row's own replicas can make it wait or skip | `evidence/groups.rs`, `evidence/restarts.rs` |
 
 mod attempt;
 mod confirm;

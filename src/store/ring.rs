@@ -1,4 +1,4 @@
-//! Which nodes of a cluster hold which rows (S42).
+//! Which nodes of a cluster hold which rows (S24).
 //!
 //! A row's *token* is a hash of its name. The *ring* divides the tokens into ranges, and gives each
 //! range to a set of nodes, its replicas.

@@ -333,7 +333,7 @@ fn rule_tests(sources: &Sources, bug: Option<&str>) -> anyhow::Result<Option<Fai
         "--skip=simulation::the_same_seed",
         "--skip=simulation::simulations_cover",
         "--skip=lease_simulations",
-        "--skip=s42_further_seeds",
+        "--skip=s24_further_seeds",
         "--skip=memory::a_",
     ];
 

@@ -44,7 +44,7 @@ pub(crate) enum Kind {
     /// Named after a node. See [`Entry::of_node`].
     Node,
     /// [Single](Self::name). The tag is the checksum of a ring. The restarts in all earlier rings
-    /// have been dealt with (S42).
+    /// have been dealt with (S24).
     Ring,
     /// [Single](Self::name). Open if the store in the tag has replaced this one.
     Replacement,

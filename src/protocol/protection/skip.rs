@@ -12,7 +12,7 @@
 //!    polls the start times of the nodes, and such a restart ends the current *era*. The start
 //!    times that have been dealt with are recorded, so a client that starts later notices too (S24,
 //!    `evidence/guard.rs`).
-//! 3. **Nobody reserves until the row has skipped.** If those were its own replicas (S42), the
+//! 3. **Nobody reserves until the row has skipped.** If those were its own replicas (S24), the
 //!    guard admits no attempt until some client has moved the row forward by the margin. By 1, the
 //!    row is then past every issued ID. The guard also waits until the skip is on disk, or a second
 //!    crash could lose both it and later reservations (S25, `recovery/automatic/`).

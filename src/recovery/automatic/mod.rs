@@ -206,7 +206,7 @@ impl Automatic {
         Ok(())
     }
 
-    /// Fails while silent replicas may hide a further loss of the row that `losses` concern (S42).
+    /// Fails while silent replicas may hide a further loss of the row that `losses` concern (S24).
     fn check_replicas_respond(&self, losses: &Losses) -> Result<(), Error> {
         let location = self.store.location_arc().clone();
         let checked = self.guard().is_current(losses.era).map(drop);
@@ -232,7 +232,7 @@ impl Automatic {
             Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
             _ => {
                 if matches!(outcome, Outcome::Refused(_)) {
-                    // The stop is in the journal, on other replicas than the row (S42).
+                    // The stop is in the journal, on other replicas than the row (S24).
                     self.wait_for_sync(losses.era.for_all_rows(), names).await;
                 } else if !self.is_skip_on_disk(name, losses).await {
                     self.wait_for_sync(losses.era, names).await;

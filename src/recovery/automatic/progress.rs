@@ -72,7 +72,7 @@ impl Automatic {
         losses: &Losses,
         saved: &mut BTreeMap<Uuid, Entry>,
     ) -> Result<(), Error> {
-        // S42: with these records, no client could find the losses that have yet to be ruled out.
+        // S24: with these records, no client could find the losses that have yet to be ruled out.
         if !losses.is_complete {
             return Ok(());
         }
@@ -88,7 +88,7 @@ impl Automatic {
         Ok(())
     }
 
-    /// Records the ring if it is new. S42: clients then judge restarts by this ring, so the start
+    /// Records the ring if it is new. S24: clients then judge restarts by this ring, so the start
     /// times of all earlier ones must have been recorded.
     pub(super) async fn save_ring(&self, losses: &Losses) -> Result<(), Error> {
         let Some(checksum) = losses.new_ring else { return Ok(()) };

@@ -74,7 +74,7 @@ impl CqlStore {
             nodes.refusal.get_or_insert_with(|| unknown_to_driver(unasked));
         }
 
-        // S42: in an outdated ring, a crash would count for the wrong rows.
+        // S24: in an outdated ring, a crash would count for the wrong rows.
         let can_hide_crash = nodes.silent_ids().len() >= nodes.store_wide_limit();
         if nodes.refusal.is_none() && (can_hide_crash || nodes.differ_from(previous)) {
             nodes.refusal = match self.discovery.confirm_ring(&topology, deadline).await {

@@ -1,4 +1,4 @@
-//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S42).
+//! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S41).
 
 mod cluster;
 mod copies;

@@ -231,7 +231,7 @@ async fn s24_the_first_poll_does_not_identify_cassandra_again() {
 
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
-async fn s42_a_poll_that_may_show_a_crash_confirms_the_ring() {
+async fn s24_a_poll_that_may_show_a_crash_confirms_the_ring() {
     const MEMBERS: &str = "SELECT host_id, partitioner, tokens FROM system.local";
 
     for (silent, has_restarted, is_confirmed) in

@@ -1,4 +1,4 @@
-//! Two of five real nodes lose power, and only the rows that both hold skip ahead (S42).
+//! Two of five real nodes lose power, and only the rows that both hold skip ahead (S24).
 //!
 //! If `LSEQ_TEST_OLD_BINARY` names release 0.1.8 of `lseq`, a last round also uses its commands.
 

@@ -1,4 +1,4 @@
-//! Real clients on more nodes than replicas, which lose their unsynced writes in a crash (S42).
+//! Real clients on more nodes than replicas, which lose their unsynced writes in a crash (S24).
 
 mod rules;
 mod simulation;

@@ -35,7 +35,7 @@ impl Large {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_only_the_rows_of_both_crashed_nodes_skip_or_stop() {
+async fn s24_only_the_rows_of_both_crashed_nodes_skip_or_stop() {
     for has_server in [false, true] {
         let large = Large::start(6, 3).await;
         let beside = large.create_on(2, Definition::default()).await;
@@ -58,7 +58,7 @@ async fn s42_only_the_rows_of_both_crashed_nodes_skip_or_stop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_restart_beside_a_dead_node_affects_only_their_common_rows() {
+async fn s24_a_restart_beside_a_dead_node_affects_only_their_common_rows() {
     let large = Large::start(6, 3).await;
     let on_both = large.used_on(0).await;
     let on_one = large.used_on(1).await;
@@ -69,7 +69,7 @@ async fn s42_a_restart_beside_a_dead_node_affects_only_their_common_rows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_row_waits_for_silent_replicas_that_may_be_serving_and_others_continue() {
+async fn s24_a_row_waits_for_silent_replicas_that_may_be_serving_and_others_continue() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(2, Definition::default()).await;
     let on_both = large.used_on(0).await;
@@ -87,7 +87,7 @@ async fn s42_a_row_waits_for_silent_replicas_that_may_be_serving_and_others_cont
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_nodes_that_are_reported_as_down_can_return_before_the_next_poll() {
+async fn s24_nodes_that_are_reported_as_down_can_return_before_the_next_poll() {
     let large = Large::start(12, 3).await;
     let text = large.used_on(0).await;
     let (_server, sequences) = large.serve(large.cluster.connect(), &[&text]).await;
@@ -103,7 +103,7 @@ async fn s42_nodes_that_are_reported_as_down_can_return_before_the_next_poll() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_third_of_nine_replicas_can_be_down_without_a_wait_or_a_skip() {
+async fn s24_a_third_of_nine_replicas_can_be_down_without_a_wait_or_a_skip() {
     let large = Large::start(12, 9).await;
     let text = large.create_on(0, small()).await;
     let datacenter = [0, 3, 6, 9];
@@ -118,7 +118,7 @@ async fn s42_a_third_of_nine_replicas_can_be_down_without_a_wait_or_a_skip() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_one_missed_write_does_no_harm_with_four_or_more_replicas() {
+async fn s24_one_missed_write_does_no_harm_with_four_or_more_replicas() {
     for (replicas, limit) in [(4, 2), (5, 2), (6, 3), (9, 4)] {
         for crashes in [limit - 1, limit] {
             let large = Large::start(replicas + 2, replicas).await;
@@ -144,7 +144,7 @@ async fn s42_one_missed_write_does_no_harm_with_four_or_more_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_three_of_five_replicas_continue_after_a_skip_of_their_rows() {
+async fn s24_three_of_five_replicas_continue_after_a_skip_of_their_rows() {
     let large = Large::start(8, 5).await;
     let on_both = large.used_on(0).await;
     let on_one = large.used_on(1).await;
@@ -160,7 +160,7 @@ async fn s42_three_of_five_replicas_continue_after_a_skip_of_their_rows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_later_loss_elsewhere_neither_cancels_nor_repeats_a_skip() {
+async fn s24_a_later_loss_elsewhere_neither_cancels_nor_repeats_a_skip() {
     // The second loss is found before the first row has skipped, during its wait, or afterward.
     for pause in [None, Some(SECOND), Some(20 * SECOND)] {
         let large = Large::start(8, 3).await;
@@ -189,7 +189,7 @@ async fn s42_a_later_loss_elsewhere_neither_cancels_nor_repeats_a_skip() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_command_for_another_row_records_no_start_time_before_the_skip() {
+async fn s24_a_command_for_another_row_records_no_start_time_before_the_skip() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(3, Definition::default()).await;
     let on_both = large.used_on(0).await;
@@ -201,7 +201,7 @@ async fn s42_a_command_for_another_row_records_no_start_time_before_the_skip() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_no_start_time_is_recorded_while_its_partner_is_out_of_reach() {
+async fn s24_no_start_time_is_recorded_while_its_partner_is_out_of_reach() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(3, Definition::default()).await;
     let on_both = large.used_on(0).await;
@@ -217,7 +217,7 @@ async fn s42_no_start_time_is_recorded_while_its_partner_is_out_of_reach() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_short_commands_together_finish_the_skips() {
+async fn s24_short_commands_together_finish_the_skips() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(3, Definition::default()).await;
     let mut on_both = Vec::new();
@@ -260,7 +260,7 @@ async fn s25_the_skips_read_no_dropped_sequence() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_skip_that_a_crash_has_undone_does_not_count_as_on_disk() {
+async fn s24_a_skip_that_a_crash_has_undone_does_not_count_as_on_disk() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(3, Definition::default()).await;
     let on_both = large.used_on(0).await;
@@ -277,7 +277,7 @@ async fn s42_a_skip_that_a_crash_has_undone_does_not_count_as_on_disk() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_row_that_has_moved_since_its_crash_skips() {
+async fn s24_a_row_that_has_moved_since_its_crash_skips() {
     let large = Large::start(6, 3).await;
     let text = large.used_on(0).await;
 
@@ -293,7 +293,7 @@ async fn s42_a_row_that_has_moved_since_its_crash_skips() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_a_row_that_has_moved_away_from_silent_nodes_waits_for_them() {
+async fn s24_a_row_that_has_moved_away_from_silent_nodes_waits_for_them() {
     let large = Large::start(6, 3).await;
     let text = large.used_on(0).await;
 
@@ -308,7 +308,7 @@ async fn s42_a_row_that_has_moved_away_from_silent_nodes_waits_for_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s42_every_row_skips_if_the_record_of_the_ring_is_lost() {
+async fn s24_every_row_skips_if_the_record_of_the_ring_is_lost() {
     let large = Large::start(6, 3).await;
     let beside = large.used_on(3).await;
     large.cluster.damage_all(|tables| {

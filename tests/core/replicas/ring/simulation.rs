@@ -165,12 +165,12 @@ fn simulate_all(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn s42_no_crash_repeats_an_id_or_moves_another_row() {
+fn s24_no_crash_repeats_an_id_or_moves_another_row() {
     simulate_all(0..3);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
-fn s42_further_seeds_find_no_violation() {
+fn s24_further_seeds_find_no_violation() {
     simulate_all(3..48);
 }

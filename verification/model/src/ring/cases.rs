@@ -1,4 +1,4 @@
-//! Counterexamples for S42.
+//! Counterexamples for S24.
 
 use super::property::UNIQUE;
 use super::setup::{Flaw, Setup};
@@ -12,7 +12,7 @@ pub(super) const SECTIONS: [Section<Setup>; 2] = [
 const REQUIRED: [Case<Setup>; 8] = [
     Case {
         name: "silent-nodes-trusted",
-        rule: "S42",
+        rule: "S24",
         description: "a row does not wait for silent replicas that the cluster reports as down",
         rules: Some(Flaw::SilentNodesTrusted),
         setup: Setup::replicas(3),
@@ -20,7 +20,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "quorum-answers",
-        rule: "S42",
+        rule: "S24",
         description: "a row continues without a skip whenever a quorum of its replicas answers",
         rules: Some(Flaw::QuorumAnswers),
         setup: Setup::replicas(5).missed_writes(),
@@ -28,7 +28,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "limit-raised",
-        rule: "S42",
+        rule: "S24",
         description: "a possible loss requires three of five replicas instead of two",
         rules: Some(Flaw::LimitRaised),
         setup: Setup::replicas(5).missed_writes(),
@@ -36,7 +36,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "latest-loss-only",
-        rule: "S42",
+        rule: "S24",
         description: "a possible loss of other rows replaces one whose rows have not skipped yet",
         rules: Some(Flaw::LatestLossOnly),
         setup: Setup::replicas(3).crashes(4),
@@ -44,7 +44,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "start-times-recorded-early",
-        rule: "S42",
+        rule: "S24",
         description: "a client records the start times before the affected rows have skipped",
         rules: Some(Flaw::StartTimesRecordedEarly),
         setup: Setup::replicas(3),
@@ -52,7 +52,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "ring-unrecorded",
-        rule: "S42",
+        rule: "S24",
         description: "a client relies on the ring without comparing it with the recorded one",
         rules: Some(Flaw::RingUnrecorded),
         setup: Setup::replicas(3).ring_changes(1),
@@ -60,7 +60,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "fallback-ignores-silence",
-        rule: "S42",
+        rule: "S24",
         description: "after a ring change, the store-wide rule does not apply to silent nodes",
         rules: Some(Flaw::FallbackIgnoresSilence),
         setup: Setup::replicas(3).ring_changes(1),
@@ -68,7 +68,7 @@ const REQUIRED: [Case<Setup>; 8] = [
     },
     Case {
         name: "stale-ring",
-        rule: "S42",
+        rule: "S24",
         description: "a client does not read the ring again when a poll shows a change",
         rules: Some(Flaw::StaleRing),
         setup: Setup::replicas(3).ring_changes(1),
@@ -78,7 +78,7 @@ const REQUIRED: [Case<Setup>; 8] = [
 
 const LIMITATIONS: [Case<Setup>; 1] = [Case {
     name: "missed-write",
-    rule: "S42",
+    rule: "S24",
     description: "one of three replicas misses a write while it is running, and another crashes",
     rules: None,
     setup: Setup::replicas(3).missed_writes(),

@@ -1,4 +1,4 @@
-//! The transitions of a client, which contain the rule (S42).
+//! The transitions of a client, which contain the rule (S24).
 
 use super::model::RingModel;
 use super::nodes::Nodes;

@@ -1,4 +1,4 @@
-//! The model of a ring: which crashes of single nodes make a row skip (S42).
+//! The model of a ring: which crashes of single nodes make a row skip (S24).
 
 mod cases;
 mod client;

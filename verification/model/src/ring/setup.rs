@@ -5,7 +5,7 @@ use std::fmt;
 use super::nodes::Nodes;
 use crate::checker::trace::quantity;
 
-/// A deviation from S42 in `docs/design.md`.
+/// A deviation from S24 in `docs/design.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// A row continues without a skip if the cluster reports its silent replicas as down.
