@@ -1,13 +1,13 @@
 //! Internals shared with the other crates of this workspace. Not covered by semantic versioning.
 
+pub use crate::client::connect::{Connect, connect_store};
 pub use crate::client::without_background_work;
-pub use crate::connect::{Connect, connect_store};
 pub use crate::error::Suggestion;
 pub use crate::error::exhausted::widening_hint;
 pub use crate::error::missing::KnownNames;
-pub use crate::evidence::{MIN_IDS_TO_SKIP, SkipObstacle};
-pub use crate::handle::{AutoRecovered, Space, StoreHandleExt, Volume, tasks_of};
 pub use crate::protocol::Follower;
+pub use crate::protocol::handle::{AutoRecovered, Space, StoreHandleExt, Volume, tasks_of};
+pub use crate::protocol::obstacle::SkipObstacle;
 pub use crate::recovery::ext::CatalogExt;
 pub use crate::recovery::source::ScannedColumn;
 pub use crate::runtime::clock::{monotonic, since_boot};
@@ -15,6 +15,7 @@ pub use crate::runtime::{BoxFuture, Start, TaskFailure, Tasks, boxed, concurrent
 pub use crate::sequence::{
     Call, CallQueue, MAX_BLOCK_TIME, open_per_key, open_sequence, wait_for_room,
 };
+pub use crate::skip::checkpoint::MIN_IDS_TO_SKIP;
 pub use crate::store::internal::address;
 #[cfg(feature = "__memory-store")]
 pub use crate::store::memory::MemoryStore;
@@ -25,6 +26,7 @@ pub use crate::values::{ColumnType, NarrowColumn};
 
 /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
 pub mod admin {
+    pub use crate::catalog::admission::{await_skip, await_skip_of};
     pub use crate::catalog::change::{Widening, WideningReport, alter_all};
     pub use crate::catalog::columns::with_configured_names;
     pub use crate::catalog::creation::{Created, Creation, CreationReport};
@@ -40,19 +42,18 @@ pub mod admin {
         read_protection, skip_obstacles,
     };
     pub use crate::catalog::read::{inspect, inspect_key, last_known};
-    pub use crate::catalog::skipping::{await_skip, await_skip_of};
-    pub use crate::recovery::automatic::recover_if_declared;
+    pub use crate::claim::heartbeat::{check_admission, send_test_heartbeat};
+    pub use crate::claim::reconcile::{Reconciled, reconcile, unrecorded};
+    pub use crate::client::background::recover_if_declared;
     pub use crate::recovery::change::{Former, change_protection, check_change};
-    pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};
     pub use crate::recovery::keys::compare_keys;
-    pub use crate::recovery::reconcile::{Reconciled, reconcile, unrecorded};
     #[cfg(feature = "cassandra")]
     pub use crate::schema::check_new_store;
 }
 
 /// What the command shares with [`Client`](crate::Client).
 pub mod settings {
-    pub use crate::settings::*;
+    pub use crate::client::settings::*;
 }
 
 /// What the watermark store shares with the sources of a migration.

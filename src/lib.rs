@@ -71,11 +71,11 @@
 #[doc(hidden)]
 pub mod __private;
 mod catalog;
+mod claim;
 mod client;
-mod connect;
+mod crashes;
 mod error;
 mod evidence;
-mod handle;
 #[cfg(feature = "__history")]
 mod history;
 mod lease;
@@ -87,7 +87,7 @@ mod runtime;
 mod schema;
 mod sequence;
 mod server;
-mod settings;
+mod skip;
 pub mod store;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -100,7 +100,6 @@ pub use self::catalog::{
 };
 pub use self::client::{Client, ClientBuilder};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
-pub use self::handle::StoreHandle;
 pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
     WorkerIdBuilder,
@@ -113,6 +112,7 @@ pub use self::values::{
     Definition, DefinitionBuilder, IdRange, Ids, InvalidDefinition, InvalidKey, InvalidName, Key,
     LamportTimestamp, ParseTimestampError, SequenceName,
 };
+pub use crate::protocol::handle::StoreHandle;
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]

@@ -6,8 +6,8 @@
 
 use super::columns::{self, NewSequence};
 use super::{
-    Advance, Advanced, Catalog, MOVED, MOVING, Operation, blocked, clones, dropping, moves,
-    skipping,
+    Advance, Advanced, Catalog, MOVED, MOVING, Operation, admission, blocked, clones, dropping,
+    moves,
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
@@ -23,7 +23,7 @@ pub(super) async fn advance(
 ) -> Result<Advanced, Error> {
     check_columns(catalog, name, advance).await?;
     let admission =
-        if may_wait_for_disks(advance) { Some(skipping::enter(catalog).await?) } else { None };
+        if may_wait_for_disks(advance) { Some(admission::enter(catalog).await?) } else { None };
 
     let owned = catalog.clone();
     let skips = admission.as_ref().is_some_and(|admission| admission.era.is_some());
@@ -193,7 +193,7 @@ pub(super) async fn alter(catalog: &Catalog, widening: &Widening) -> Result<Defi
 #[boxed]
 pub async fn alter_all(catalog: &Catalog, widenings: &[Widening]) -> Result<WideningReport, Error> {
     clones::check_original(catalog).await?;
-    let admission = skipping::enter_if_declared(catalog).await?;
+    let admission = admission::enter_if_declared(catalog).await?;
 
     // The first sequence is checked by its write, before which nothing has changed.
     for Widening { name, min_value, max_value } in widenings.iter().skip(1) {

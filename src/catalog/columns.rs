@@ -6,7 +6,7 @@
 use super::Catalog;
 use crate::error::Error;
 use crate::error::missing::KnownNames;
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::boxed;
 use crate::values::{Definition, SequenceName};
 
@@ -63,7 +63,7 @@ mod cluster {
     use super::{Catalog, NewSequence, warn_of_unread};
     use crate::error::missing::ConfiguredName;
     use crate::error::{Error, invalid_setting};
-    use crate::handle::StoreHandle;
+    use crate::protocol::handle::StoreHandle;
     use crate::store::cql::CqlStore;
     use crate::store::cql::scan::{Column, ScanOptions, Search, find_id};
     use crate::values::SequenceName;

@@ -1,7 +1,7 @@
 //! Creates one or several sequences, and waits for the disks if the store skips ahead.
 
 use super::columns::{self, NewSequence};
-use super::{Catalog, Operation, SequenceInfo, per_key, skipping};
+use super::{Catalog, Operation, SequenceInfo, admission, per_key};
 use crate::error::Error;
 use crate::protocol::Retry;
 use crate::runtime::boxed;
@@ -235,7 +235,7 @@ impl Creation {
 
         // An application that makes sure of its sequence need not wait for the skips of the others.
         let awaited_skip = self.may_exist.then_some(name);
-        let admission = skipping::enter_for(catalog, awaited_skip).await;
+        let admission = admission::enter_for(catalog, awaited_skip).await;
         admission.map_err(Error::after_change)?.cover(name).await.map(drop)
     }
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::{Catalog, skipping};
+use super::{Catalog, admission};
+use crate::crashes::Extent;
 use crate::error::Error;
-use crate::evidence::{Extent, POLL_INTERVAL, POLL_TIMEOUT};
 use crate::runtime::boxed;
+use crate::skip::guard::{POLL_INTERVAL, POLL_TIMEOUT};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 
 /// Returns once the writes since `began` would survive a crash, and fails if one may have lost
@@ -35,7 +36,7 @@ pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), 
 /// Returns how long a reservation beyond the margin waits for the disks. That is zero unless the
 /// store skips ahead and its nodes sync periodically.
 pub async fn disk_wait(catalog: &Catalog) -> Result<Duration, Error> {
-    let admission = skipping::enter(catalog).await?;
+    let admission = admission::enter(catalog).await?;
     Ok(admission.era.map_or(Duration::ZERO, |_| catalog.store.guard().sync_time()))
 }
 

@@ -9,7 +9,7 @@
 use uuid::Uuid;
 
 use super::operation::{Operation, Outcome};
-use super::{Catalog, SequenceInfo, clones, moves, skipping};
+use super::{Catalog, SequenceInfo, admission, clones, moves};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Entry, Kind, Verdict, refused};
 use crate::protocol::{Position, Retry};
@@ -37,7 +37,7 @@ pub(super) async fn drop_sequence(
 ) -> Result<SequenceInfo, Error> {
     clones::check_original(catalog).await?;
     // The final value must cover the IDs that a crash has lost, so any skip comes first (S25).
-    let admission = skipping::enter(catalog).await?;
+    let admission = admission::enter(catalog).await?;
 
     let owned = catalog.clone();
     let retire = |operation| async move { retire(&owned, &operation, Uuid::nil()).await };

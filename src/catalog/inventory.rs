@@ -11,7 +11,7 @@ use super::read::inspect;
 use super::{Catalog, Operation};
 use crate::error::Error;
 use crate::error::missing::KnownNames;
-use crate::handle::StoreHandleExt as _;
+use crate::protocol::handle::StoreHandleExt as _;
 use crate::protocol::{Creator, creation_grace};
 use crate::runtime::boxed;
 use crate::store::pages::Pages;

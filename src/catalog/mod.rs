@@ -12,6 +12,7 @@
 //! - A *move* drops the sequences in one store and revives them in another, the *target*.
 //! - A *notice* asks *followers*, the running clients that watch for changes, to check a sequence.
 
+pub(crate) mod admission;
 pub(crate) mod change;
 pub(crate) mod clones;
 pub(crate) mod columns;
@@ -31,7 +32,6 @@ pub(crate) mod per_key;
 pub(crate) mod protection;
 pub(crate) mod read;
 mod requests;
-pub(crate) mod skipping;
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -45,8 +45,8 @@ pub(crate) use self::keys::KeyAccess;
 pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;
-use crate::handle::StoreHandle;
 use crate::protocol::Retry;
+use crate::protocol::handle::StoreHandle;
 use crate::recording::MaybeRecorder;
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Entropy, OsEntropy, TIMEOUT, Tag};

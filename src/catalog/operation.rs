@@ -14,7 +14,7 @@ use super::creation::Created;
 use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
 use crate::evidence::Verdict;
-use crate::handle::RecordFields;
+use crate::protocol::handle::RecordFields;
 use crate::protocol::{Answer, Creator, IfDown, Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::runtime::boxed;

@@ -6,12 +6,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Catalog, inventory};
+use crate::crashes::Durability;
 use crate::error::Error;
-use crate::evidence::{
-    Declaration, Durability, Journal, POLL_TIMEOUT, SkipObstacle, WatermarkKind,
-};
-use crate::handle::{StoreHandle, StoreHandleExt as _};
+use crate::evidence::{Declaration, Journal, WatermarkKind};
+use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
+use crate::protocol::obstacle::SkipObstacle;
 use crate::runtime::{ClientRng, OsEntropy, boxed, deadline};
+use crate::skip::guard::POLL_TIMEOUT;
 use crate::store::{Listed, Nodes, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 

@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{Catalog, SequenceInfo};
 use crate::error::Error;
 use crate::evidence::WatermarkState;
-use crate::handle::{OUTAGE_TIMEOUT, StoreHandleExt as _};
+use crate::protocol::handle::{OUTAGE_TIMEOUT, StoreHandleExt as _};
 use crate::protocol::{IfDown, Parent, Protocol, escalated};
 use crate::runtime::boxed;
 use crate::store::Row;

@@ -10,12 +10,12 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::Client;
+use super::settings::{Config, Settings, URL_HINT, Watermarks};
 use crate::error::{Error, invalid_setting};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::concurrent::spawn_blocking;
 use crate::runtime::{self, OsEntropy, TIMEOUT};
 use crate::sequence::{MIN_LOOKAHEAD, check_ahead};
-use crate::settings::{Config, Settings, URL_HINT, Watermarks};
 
 /// A builder that connects a [`Client`] when awaited.
 ///

@@ -1,6 +1,9 @@
 //! [`Client`], the entry point: a connection together with its settings and its background work.
 
+pub(crate) mod background;
 mod builder;
+pub(crate) mod connect;
+pub(crate) mod settings;
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -12,11 +15,11 @@ use tokio::time::Instant;
 
 pub use self::builder::ClientBuilder;
 use crate::catalog::Catalog;
+use crate::client::background::recover_if_declared;
 use crate::error::{Error, StoreError};
 use crate::evidence::Declaration;
-use crate::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::Follower;
-use crate::recovery::automatic::recover_if_declared;
+use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
 use crate::runtime::{self, ClientRng, Entropy};
 use crate::sequence::{
     MIN_LOOKAHEAD, PerKeySequenceBuilder, SequenceBuilder, Supervisor, open_sequence,

@@ -92,7 +92,7 @@ impl Decisions {
     }
 
     /// Returns whether a drop or margin `entry` was written after these decisions were read.
-    pub(super) fn precede(&self, kind: Kind, entry: Entry) -> bool {
+    pub(crate) fn precede(&self, kind: Kind, entry: Entry) -> bool {
         let known = if kind == Kind::Drop { self.drop } else { self.margin };
         known.is_none_or(|found| found.latest < entry)
     }

@@ -6,7 +6,7 @@ use uuid::Uuid;
 #[derive(Clone, Debug)]
 pub(crate) struct Instances {
     /// The instance in which the sequence was opened.
-    pub(super) current: Uuid,
+    pub(crate) current: Uuid,
     /// `current`, and every instance that is linked to it.
     pub(crate) related: Vec<Uuid>,
     /// Those that the store descends from, as its own watermarks show.

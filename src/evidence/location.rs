@@ -24,8 +24,8 @@ use crate::values::SequenceName;
 const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(super) struct Location {
-    pub(super) origin: WatermarkOrigin,
+pub(crate) struct Location {
+    pub(crate) origin: WatermarkOrigin,
     pub(super) store: Arc<dyn WatermarkStore>,
     /// The same object as `store`, if that includes the evidence of the unnamed scope.
     pub(super) aliased: Option<Arc<Aliased>>,
@@ -147,12 +147,12 @@ impl Location {
     }
 
     /// Returns the scope of a sequence or, given its parent, of a key.
-    pub(super) fn scope(&self, identity: &StoreIdentity, parent: Option<&SequenceName>) -> String {
+    pub(crate) fn scope(&self, identity: &StoreIdentity, parent: Option<&SequenceName>) -> String {
         let scope = if self.is_own() { OWN_SCOPE } else { &identity.scope };
         parent.map_or_else(|| scope.to_owned(), |name| key_scope(scope, identity.instance, name))
     }
 
-    pub(super) fn upkeep(&self) -> Upkeep {
+    pub(crate) fn upkeep(&self) -> Upkeep {
         if self.is_own() { self.store.upkeep() } else { Upkeep::Immediate }
     }
 
@@ -178,7 +178,7 @@ impl Location {
     }
 
     #[boxed]
-    pub(super) async fn read(
+    pub(crate) async fn read(
         &self,
         scope: &str,
         name: &SequenceName,
@@ -198,7 +198,7 @@ impl Location {
         self.request(Operation::Read, read).await
     }
 
-    pub(super) async fn list(
+    pub(crate) async fn list(
         &self,
         scope: &str,
         deadline: Instant,
@@ -218,7 +218,7 @@ impl Location {
     }
 
     #[boxed]
-    pub(super) async fn raise(
+    pub(crate) async fn raise(
         &self,
         scope: &str,
         name: &SequenceName,
@@ -239,7 +239,7 @@ impl Location {
         self.request(Operation::Write, raise).await
     }
 
-    pub(super) async fn claim(
+    pub(crate) async fn claim(
         &self,
         claim: &Claim<'_>,
         deadline: Instant,

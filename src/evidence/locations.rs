@@ -52,8 +52,8 @@ pub(crate) struct RecentKey {
 /// The watermark locations of a store handle.
 #[derive(Debug)]
 pub(crate) struct Locations {
-    pub(super) store: Arc<dyn Store>,
-    pub(super) all: Vec<Arc<Location>>,
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) all: Vec<Arc<Location>>,
     options: WatermarkOptions,
     has_nodes: bool,
     /// Whether the store's check has shown it to be a wrapper that hides a cluster.
@@ -64,7 +64,7 @@ pub(crate) struct Locations {
     pub(super) server_in_use: Mutex<ServerInUse>,
     pub(super) stored_nodes: Mutex<StoredNodes>,
     /// Replaces the store's declaration, for the operator who is changing it (S34).
-    pub(super) assumed: Option<Declaration>,
+    pub(crate) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
     scheduled: Mutex<Vec<Arc<WatermarkState>>>,
@@ -119,11 +119,11 @@ impl Locations {
     }
 
     /// Returns the store's own table.
-    pub(super) fn own(&self) -> Option<&Location> {
+    pub(crate) fn own(&self) -> Option<&Location> {
         self.all.iter().map(AsRef::as_ref).find(|location| location.is_own())
     }
 
-    pub(super) fn independent(&self) -> Option<&Location> {
+    pub(crate) fn independent(&self) -> Option<&Location> {
         self.all
             .iter()
             .map(AsRef::as_ref)
@@ -457,7 +457,7 @@ impl Locations {
 
     /// Gives every location the watermark of a parent row. After a restore, it tells which
     /// sequences have keys there, and which store instances those belong to.
-    pub(super) async fn raise_parent(
+    pub(crate) async fn raise_parent(
         &self,
         identity: &StoreIdentity,
         parent: &WatermarkState,

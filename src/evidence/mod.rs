@@ -27,67 +27,45 @@
 //!
 //! The section "Terms" of `docs/design.md` has the full list.
 
-mod checkpoint;
-mod claims;
 mod decisions;
-mod declaration;
-mod durability;
-mod groups;
-mod guard;
-mod heartbeat;
+pub(crate) mod declaration;
+mod goal;
+mod heartbeat_entries;
+mod independent;
 mod inspect;
 mod instances;
-mod journal;
-mod location;
+pub(crate) mod journal;
+pub(crate) mod location;
 mod locations;
-mod losses;
 mod options;
-mod reachability;
-mod reconcile;
-mod registration;
+pub(crate) mod registration;
 mod removal;
-mod repair;
 mod replicas;
 mod report;
-mod restarts;
-mod room;
 mod sections;
 mod server;
-mod silent;
-mod skip_obstacle;
 mod state;
 mod suspension;
 mod undeclared;
 mod unnamed;
 mod verdict;
-mod watch;
 
-pub use self::checkpoint::MIN_IDS_TO_SKIP;
-pub(crate) use self::checkpoint::{MARGIN_IDS, NotOnDisk};
-pub(crate) use self::claims::{CLAIM_WAIT, Ownership};
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
-pub(crate) use self::durability::Durability;
-pub(crate) use self::groups::Extent;
-pub(crate) use self::guard::{Guard, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK};
-pub(crate) use self::heartbeat::Heartbeat;
+pub(crate) use self::goal::{Repair, RepairWrite};
+pub(crate) use self::heartbeat_entries::Heartbeat;
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
 pub(crate) use self::journal::{
     Choice, DeclarationEntry, Declarations, Entry, Journal, Kind, name_of,
 };
 pub(crate) use self::locations::{Locations, RecentKey, Urgency};
-pub(crate) use self::losses::{Era, Losses};
 pub use self::options::WatermarkOptions;
 pub(crate) use self::registration::wrong_store;
-pub(crate) use self::repair::{Repair, RepairWrite};
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };
-pub(crate) use self::room::Room;
-pub use self::skip_obstacle::SkipObstacle;
-pub(crate) use self::skip_obstacle::ways_to_allow_keys;
 pub(crate) use self::state::{Announcement, KeyWatermark, WatermarkState};
 pub(crate) use self::undeclared::{hidden_cluster, lost_declaration};
 pub(crate) use self::verdict::Verdict;

@@ -3,9 +3,9 @@
 use futures_util::future::try_join;
 use tokio::time::Instant;
 
-use super::checkpoint::entry_name;
 use super::{Kind, Locations, WatermarkKind};
 use crate::runtime::boxed;
+use crate::skip::checkpoint::entry_name;
 use crate::store::watermark::OWN_SCOPE;
 use crate::store::{Row, StoreError};
 use crate::values::SequenceName;

@@ -19,9 +19,9 @@ const CLAIMED_WRITE_DELAY: Duration = Duration::from_secs(1);
 /// The watermarks of one sequence or key that were read, or have yet to be written.
 #[derive(Debug)]
 pub(crate) struct WatermarkState {
-    pub(super) name: SequenceName,
+    pub(crate) name: SequenceName,
     /// For a key, the state of its per-key sequence.
-    pub(super) parent: Option<Arc<Self>>,
+    pub(crate) parent: Option<Arc<Self>>,
     inner: Mutex<Inner>,
 }
 
@@ -81,7 +81,7 @@ impl WatermarkState {
         Arc::new(Self { name, parent, inner: Mutex::default() })
     }
 
-    pub(super) fn parent_name(&self) -> Option<&SequenceName> {
+    pub(crate) fn parent_name(&self) -> Option<&SequenceName> {
         self.parent.as_ref().map(|parent| &parent.name)
     }
 }

@@ -13,7 +13,7 @@ use super::acquire::WaitPolicy;
 use super::contender::Contender;
 use super::{Lease, timing};
 use crate::error::{Error, invalid};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::{ClientRng, Entropy, OsEntropy, end_of, process};
 use crate::values::{InvalidName, SequenceName};
 

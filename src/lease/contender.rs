@@ -12,7 +12,7 @@ use super::renewal::Grant;
 use super::send::send;
 use super::{Lease, timing, token};
 use crate::error::{Error, StoreError, StoreErrorKind};
-use crate::handle::{LeaseObservation, StoreHandle};
+use crate::protocol::handle::{LeaseObservation, StoreHandle};
 use crate::runtime::{self, Backoff, ClientRng, GRACE, TIMEOUT};
 use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;

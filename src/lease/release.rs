@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::send::send;
 use super::token;
 use crate::error::Error;
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::{Backoff, ClientRng, boxed};
 use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;

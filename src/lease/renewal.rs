@@ -11,7 +11,7 @@ use super::send::send;
 use super::term::{End, Term};
 use super::timing;
 use crate::error::{Error, LeaseLoss, StoreError, StoreErrorKind};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::{self, Backoff, ClientRng};
 use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;

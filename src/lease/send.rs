@@ -3,7 +3,7 @@
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::{StoreError, StoreErrorKind};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::store::{LeaseChange, Swapped};
 use crate::values::SequenceName;
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::Lease;
 use super::builder::{Options, Wait, options};
 use crate::error::{Error, invalid};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 #[cfg(feature = "__simulation")]
 use crate::runtime::Entropy;
 use crate::values::{InvalidName, SequenceName};

@@ -13,14 +13,14 @@ use std::time::Duration;
 use futures_util::future::{join, select};
 use tokio::time::{Instant, sleep};
 
+use super::checks::Protection;
 use super::contention::is_congestion;
+use super::handle::WriteOrder;
 use super::pending::Pending;
-use super::protection::Protection;
 use super::turn::Turn;
 use super::{Protocol, Retry, hinted};
+use crate::claim::request::Ownership;
 use crate::error::Error;
-use crate::evidence::Ownership;
-use crate::handle::WriteOrder;
 use crate::runtime::{Tag, boxed};
 use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::LamportTimestamp;

@@ -8,9 +8,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::protection::Opened;
-use super::retry::Retry;
-use super::retry::halfway_to;
+use super::checks::Opened;
+use super::retry::{Retry, halfway_to};
 use super::{Answer, IfDown, Protocol};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};

@@ -89,15 +89,19 @@
 //! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
 
 mod attempt;
+pub(crate) mod checks;
 mod confirm;
 mod contention;
 mod create;
+mod follow;
+pub(crate) mod handle;
 mod keys;
+pub(crate) mod obstacle;
 mod outage;
+mod pacing;
 mod partial;
 mod pending;
 mod place;
-mod protection;
 mod reads;
 mod replicas;
 mod request;
@@ -112,13 +116,13 @@ use futures_util::future::join;
 use tokio::time::Instant;
 
 use self::attempt::Attempt;
+pub(crate) use self::checks::{Followers, Position, escalated, publish};
+use self::checks::{Protection, Purpose};
 pub(crate) use self::create::{Creator, creation_grace};
+pub use self::follow::Follower;
+pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;
-pub use self::protection::Follower;
-pub(crate) use self::protection::resume_recovered;
-pub(crate) use self::protection::{Followers, Position, escalated, publish};
-use self::protection::{Protection, Purpose};
 pub(crate) use self::replicas::{Answer, IfDown};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
@@ -299,8 +303,8 @@ fn hinted(row: &Row, found: LamportTimestamp) -> Option<Row> {
 
 /// The row that the next write is conditional on.
 #[derive(Clone, Copy)]
-struct Start {
-    row: Row,
+pub(crate) struct Start {
+    pub(crate) row: Row,
     /// Whether the row was just read serially, rather than remembered or hinted.
     is_fresh: bool,
 }
@@ -310,7 +314,7 @@ impl Start {
         Self { row, is_fresh: true }
     }
 
-    fn known(row: Row) -> Self {
+    pub(crate) fn known(row: Row) -> Self {
         Self { row, is_fresh: false }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Protocol;
-use crate::handle::{Outage, SequenceState};
+use super::handle::{Outage, SequenceState};
 use crate::runtime::lock;
 use crate::store::StoreError;
 

@@ -1,7 +1,7 @@
 //! Reports an attempt's outcome to the history and to the store's reservation records.
 
 use super::Protocol;
-use crate::handle::{RecordFields, RecordWriter};
+use super::handle::{RecordFields, RecordWriter};
 use crate::recording::PendingWrite;
 use crate::store::{Record, RecordKind, Row, Store, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::{LamportTimestamp, SequenceName};

@@ -45,7 +45,7 @@ impl Protocol {
 
     /// Reads the row. If it has gone back, repairs it or stops the sequence.
     #[boxed]
-    pub(super) async fn read_or_repair(&self, retry: &mut Retry) -> Result<Row, Error> {
+    pub(crate) async fn read_or_repair(&self, retry: &mut Retry) -> Result<Row, Error> {
         // Other generators may advance the known row during the read, which is no contradiction.
         let known = self.state.row();
         let found = self.read_and_complete(retry).await?;
@@ -136,7 +136,7 @@ impl Protocol {
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
     /// success does not end an outage, because what has failed may not have been contacted.
-    pub(super) async fn retry_locations<'a, T>(
+    pub(crate) async fn retry_locations<'a, T>(
         &self,
         retry: &mut Retry,
         mut request: impl FnMut() -> StoreFuture<'a, T>,

@@ -1,7 +1,7 @@
 //! Turns a request for IDs into a planned write.
 
+use super::handle::{RecordFields, SequenceState};
 use crate::error::Error;
-use crate::handle::{RecordFields, SequenceState};
 use crate::store::{RecordKind, Row};
 use crate::values::IdRange;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::handle::SequenceState;
 use crate::error::Error;
-use crate::handle::SequenceState;
 use crate::runtime::{Backoff, ClientRng, boxed};
 use crate::store::{StoreError, StoreErrorKind};
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use super::contention::Contention;
+use super::handle::{RecordWriter, SequenceState, StoreHandle};
 use super::keys::Parent;
 use super::outage::OutageTracker;
 use crate::error::Error;
 use crate::evidence::Locations;
-use crate::handle::{RecordWriter, SequenceState, StoreHandle};
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
 use crate::store::{Row, Store};

@@ -162,7 +162,7 @@ pub(super) async fn restore_bounds(
 /// Copies the journal's entries, and the watermarks that contradict a plan's row, to every
 /// location, so that all clients refuse the sequence and any recovery finds them. Moves no row.
 #[boxed]
-pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+pub(crate) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let evidence = &plan.evidence;
     let name = &evidence.name;
     let lost = lost_rows(evidence);
@@ -247,7 +247,7 @@ pub(super) async fn raise_to(
 }
 
 /// Makes every client refuse a sequence until an operator has recovered it (S25).
-pub(super) async fn stop(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+pub(crate) async fn stop(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     catalog.with_journal(|journal| journal.stop(name)).await?;
     notify_of_loss(catalog, name).await
 }

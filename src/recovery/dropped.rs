@@ -84,7 +84,7 @@ pub(super) async fn write(catalog: &Catalog, name: &SequenceName, goal: Row) -> 
 
 /// Gives a row that was written as dropped its entry in the journal.
 #[boxed]
-pub(super) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+pub(crate) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     catalog
         .run(name, |Operation { protocol, deadline, .. }| async move {
             match protocol.position(deadline).await?.evidence.decisions.drop() {

@@ -16,7 +16,7 @@ use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Repair, Verdict, WatermarkKind,
     WatermarkOrigin, WatermarkReport,
 };
-use crate::handle::StoreHandleExt as _;
+use crate::protocol::handle::StoreHandleExt as _;
 use crate::protocol::{IfDown, Retry};
 use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Record, Row};
@@ -70,7 +70,7 @@ pub struct Evidence {
     /// The store's protection.
     declaration: Declaration,
     /// The watermarks that belong to this sequence.
-    pub(super) applicable: Vec<FoundWatermark>,
+    pub(crate) applicable: Vec<FoundWatermark>,
 }
 
 impl Evidence {
@@ -156,7 +156,7 @@ impl Evidence {
         self.declaration == Declaration::Independent
     }
 
-    pub(super) fn verdict(&self) -> Verdict<'_> {
+    pub(crate) fn verdict(&self) -> Verdict<'_> {
         Verdict::of(self.row.as_ref(), self.applicable.iter(), self.decisions())
     }
 

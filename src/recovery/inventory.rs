@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::source::Unreadable;
 use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
-use crate::handle::StoreHandleExt as _;
+use crate::protocol::handle::StoreHandleExt as _;
 use crate::store::Listed;
 use crate::values::{Key, SequenceName};
 

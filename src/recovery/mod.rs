@@ -21,15 +21,12 @@
 // - A *skip* is the automatic advance by the margin after a crash. `Action::Skip` is unrelated: it
 //   means that a plan leaves its sequence alone.
 
-mod apply;
-pub(crate) mod automatic;
+pub(crate) mod apply;
 pub(crate) mod change;
-mod comparisons;
 mod concern;
-mod dropped;
+pub(crate) mod dropped;
 mod evidence;
 pub(crate) mod ext;
-pub(crate) mod heartbeat;
 mod inventory;
 mod key_report;
 pub(crate) mod keys;
@@ -37,13 +34,11 @@ mod margin;
 mod move_lock;
 mod options;
 mod parent;
-mod plan;
+pub(crate) mod plan;
 mod public;
-pub(crate) mod reconcile;
-mod records;
-mod run;
+pub(crate) mod records;
+pub(crate) mod run;
 pub(crate) mod source;
-mod standing;
 mod transfer;
 
 pub use self::change::{declare, declare_replacing};

@@ -60,34 +60,34 @@ impl SavedSequence {
 #[must_use]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct RecoveryOptions {
-    pub(super) observations: Vec<Observation>,
-    pub(super) saved: Vec<SavedSequence>,
-    pub(super) unreadable: Vec<Unreadable>,
-    pub(super) definition: Option<Definition>,
-    pub(super) instances: BTreeSet<Uuid>,
-    pub(super) margin: Option<u64>,
+    pub(crate) observations: Vec<Observation>,
+    pub(crate) saved: Vec<SavedSequence>,
+    pub(crate) unreadable: Vec<Unreadable>,
+    pub(crate) definition: Option<Definition>,
+    pub(crate) instances: BTreeSet<Uuid>,
+    pub(crate) margin: Option<u64>,
     /// Whether `margin` was chosen for another sequence, and so must not reduce the default.
-    pub(super) is_margin_shared: bool,
-    pub(super) key_margin: Option<u64>,
-    pub(super) completeness: Completeness,
-    pub(super) wait: Option<Duration>,
-    pub(super) max_jump: u64,
-    pub(super) revive: bool,
-    pub(super) all_watermarks: bool,
-    pub(super) own_watermarks: bool,
-    pub(super) ignore_unreadable: bool,
-    pub(super) per_key: bool,
-    pub(super) without_keys: bool,
-    pub(super) all_keys: bool,
-    pub(super) has_lost_writes: bool,
+    pub(crate) is_margin_shared: bool,
+    pub(crate) key_margin: Option<u64>,
+    pub(crate) completeness: Completeness,
+    pub(crate) wait: Option<Duration>,
+    pub(crate) max_jump: u64,
+    pub(crate) revive: bool,
+    pub(crate) all_watermarks: bool,
+    pub(crate) own_watermarks: bool,
+    pub(crate) ignore_unreadable: bool,
+    pub(crate) per_key: bool,
+    pub(crate) without_keys: bool,
+    pub(crate) all_keys: bool,
+    pub(crate) has_lost_writes: bool,
     /// Whether the sequence may have lost writes that no source shows.
-    pub(super) is_in_doubt: bool,
+    pub(crate) is_in_doubt: bool,
     /// Whether the operator has selected the sequence by its name.
-    pub(super) is_named: bool,
+    pub(crate) is_named: bool,
     /// Whether to leave the sequence's tables unread, unless it is in doubt.
-    pub(super) omits_data: bool,
+    pub(crate) omits_data: bool,
     /// Whether to leave the records of a dropped sequence unread, unless something suggests a loss.
-    pub(super) omits_dropped_records: bool,
+    pub(crate) omits_dropped_records: bool,
 }
 
 impl RecoveryOptions {
@@ -239,7 +239,7 @@ impl RecoveryOptions {
 
 /// What the operator says about the evidence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Completeness {
+pub(crate) enum Completeness {
     #[default]
     Unstated,
     Complete,

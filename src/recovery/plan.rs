@@ -12,7 +12,8 @@ use super::margin::Margin;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
-use crate::evidence::{MARGIN_IDS, Verdict, WatermarkKind};
+use crate::evidence::{Verdict, WatermarkKind};
+use crate::skip::checkpoint::MARGIN_IDS;
 use crate::store::{Record, RecordKind, Row};
 use crate::values::Definition;
 
@@ -100,14 +101,14 @@ pub struct Plan {
     /// Whether the sequence moves by the margin even if no source shows it to be behind.
     pub(super) is_in_doubt: bool,
     /// Whether the row moves only if it has not changed since the plan was made.
-    pub(super) is_conditional: bool,
+    pub(crate) is_conditional: bool,
 }
 
 impl Plan {
     /// Plans the recovery of a sequence from its evidence. `keys` is the result of checking the
     /// keys of a per-key sequence, if that was done. The action stays `Blocked` if there is any
     /// blocker.
-    pub(super) fn new(
+    pub(crate) fn new(
         evidence: Evidence,
         keys: Option<KeyReport>,
         options: &RecoveryOptions,
@@ -180,7 +181,7 @@ impl Plan {
     }
 
     /// Returns whether the row or a key has to move.
-    pub(super) fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind(&self) -> bool {
         self.is_in_doubt
             || self.evidence.contradictions().next().is_some()
             || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
@@ -199,7 +200,7 @@ impl Plan {
         }
     }
 
-    pub(super) fn blocked(&self, reason: impl std::fmt::Display) -> Error {
+    pub(crate) fn blocked(&self, reason: impl std::fmt::Display) -> Error {
         Error::RecoveryBlocked { sequence: self.evidence.name.clone(), reason: reason.to_string() }
     }
 
@@ -511,12 +512,12 @@ impl Plan {
 }
 
 /// Returns the largest margin that needs no operator's consent, which is 1% of the remaining IDs.
-pub(super) fn max_margin(remaining: u64) -> u64 {
+pub(crate) fn max_margin(remaining: u64) -> u64 {
     remaining / 100
 }
 
 /// Returns the margin for a crash, which covers ten times the largest block in `records`.
-pub(super) fn margin_for(records: &[Record], definition: Definition) -> u64 {
+pub(crate) fn margin_for(records: &[Record], definition: Definition) -> u64 {
     largest_block(records, definition).saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
 }
 

@@ -72,7 +72,7 @@ impl RecordSearch<'_> {
 }
 
 /// Returns up to `limit` records from each of the last two days on which a sequence was used.
-pub(super) async fn recent(
+pub(crate) async fn recent(
     catalog: &Catalog,
     evidence: &Evidence,
     limit: u32,

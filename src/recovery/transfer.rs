@@ -19,16 +19,16 @@ use uuid::Uuid;
 
 use super::keys::read_key_watermarks;
 use super::move_lock::{self, Lock};
-use super::reconcile::reconcile;
 use super::run::Servers;
 use super::{Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped};
 use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
-    Advance, Catalog, Operation, blocked, changed, clones, dropping, inventory, moves, skipping,
+    Advance, Catalog, Operation, admission, blocked, changed, clones, dropping, inventory, moves,
 };
+use crate::claim::reconcile::reconcile;
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Entry, Kind, Repair, WatermarkKind, refused};
-use crate::handle::{StoreHandle, StoreHandleExt as _};
+use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
 use crate::recovery::ext::CatalogExt as _;
 use crate::store::Row;
 use crate::values::SequenceName;
@@ -106,7 +106,7 @@ impl<I: Input> Transfer<I> {
         // `enter` waits for due skips, and takes no lock. Each later call of `leave` waits until
         // that store's writes so far would survive a crash. Its argument names the sequences whose
         // clients then need not wait for the disk again, so it is empty while they are dropped.
-        let in_source = skipping::enter(&self.source).await?;
+        let in_source = admission::enter(&self.source).await?;
         let tag = moves::store_tag(target).await?;
         self.repair(target, tag).await?;
         self.recovery.plan_with(Servers::Ask).await?;
@@ -114,7 +114,7 @@ impl<I: Input> Transfer<I> {
         let mut sequences = self.sequences.clone();
 
         self.protect_target(target).await?;
-        let in_target = skipping::enter(target).await?;
+        let in_target = admission::enter(target).await?;
         self.create_dropped_copies(target, tag).await?;
         // The dropped copies must be durable first. Otherwise a crash of the target would let a
         // client create these sequences from their start (S33).

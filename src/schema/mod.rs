@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use crate::catalog::Catalog;
 use crate::catalog::protection::watch_nodes;
+use crate::client::settings::{Config, Independent, Watermarks};
 use crate::error::Error;
 use crate::evidence::Declaration;
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::recovery::change::{Former, change_protection};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::spawn_blocking;
-use crate::settings::{Config, Independent, Watermarks};
 use crate::store::cql::{CqlStore, Replication, SchemaPlan, TableSchema};
 
 /// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.

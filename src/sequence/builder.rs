@@ -15,10 +15,10 @@ use super::generator::{Generator, Policy};
 use super::outage_buffer::OutageBuffer;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
 use crate::catalog::creation::Creation;
-use crate::catalog::{Catalog, columns, protection, skipping};
+use crate::catalog::{Catalog, admission, columns, protection};
 use crate::error::{Error, invalid};
-use crate::handle::StoreHandle;
 use crate::protocol::Protocol;
+use crate::protocol::handle::StoreHandle;
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, boxed, deadline};
 use crate::store::Row;
@@ -320,7 +320,7 @@ impl SequenceBuilder {
         protection::check_declared(&catalog).await?;
 
         // Until a skip is done, the row may be behind its watermarks (S25).
-        let admission = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
+        let admission = admission::enter_for(&catalog, self.name.as_ref().ok()).await?;
 
         let deadline = deadline + admission.delay;
         let location = self.store.location_arc();

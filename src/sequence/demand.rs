@@ -10,7 +10,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::block_size::{BURST_WINDOW, Usage, ceil_to_u64, per_second};
-use crate::evidence::{MARGIN_IDS, Room};
+use crate::skip::checkpoint::MARGIN_IDS;
+use crate::skip::room::Room;
 
 /// What constrains a block in a store whose reservations can wait for the disks.
 #[derive(Clone, Copy, Debug)]

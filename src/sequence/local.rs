@@ -7,7 +7,7 @@ use super::buffer::Blocks;
 use super::generator::{Generator, Shortfall};
 use super::state::TryNextError;
 use crate::error::Error;
-use crate::handle::SequenceState;
+use crate::protocol::handle::SequenceState;
 use crate::values::{IdRange, Reservation};
 
 /// A contention-free handle for one task or thread. Created by

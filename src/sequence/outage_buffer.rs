@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
 use super::demand::Sample;
 use super::generator::Generator;
-use crate::evidence::Room;
 use crate::runtime::{Tag, boxed, lock};
+use crate::skip::room::Room;
 use crate::store::{Record, RecordKind, RecordPage, day};
 
 /// How often the buffer is compared with the demand.

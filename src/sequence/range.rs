@@ -12,9 +12,9 @@ use super::generator::Generator;
 use super::in_flight::Share;
 use super::timeout::Timeout;
 use crate::error::Error;
-use crate::evidence::Room;
 use crate::protocol::Request;
 use crate::runtime::{self, GRACE, boxed};
+use crate::skip::room::Room;
 use crate::store::{RecordKind, Row};
 use crate::values::{IdRange, Reservation};
 

@@ -20,10 +20,10 @@ use super::generator::{Generator, Shortfall};
 use super::in_flight::{Joined, Outcome, Permit, Share};
 use super::timeout::Timeout;
 use crate::error::Error;
-use crate::evidence::Room;
 use crate::protocol::Request;
 use crate::recording::Recorded;
 use crate::runtime::boxed;
+use crate::skip::room::Room;
 use crate::store::{RecordKind, Row};
 use crate::values::Reservation;
 

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::generator::Generator;
 use super::{Sequence, SequenceBuilder};
 use crate::error::{Error, Stop, parent_of};
-use crate::handle::{SequenceState, StoreHandle};
+use crate::protocol::handle::{SequenceState, StoreHandle};
 use crate::protocol::{Follower, Parent, Protocol};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;

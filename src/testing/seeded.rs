@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::client::Client;
 use crate::error::Error;
-use crate::handle::StoreHandle;
 use crate::protocol::Follower;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::{Entropy, TIMEOUT, Tag};
 use crate::store::Row;
 

@@ -241,7 +241,7 @@ impl Entry {
         DurableWatermark::new(row, Uuid::nil())
     }
 
-    pub(in crate::evidence) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
+    pub(crate) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
         let LamportTimestamp { value, node: tag } = watermark.row.timestamp;
         match kind {
             Kind::Skip | Kind::Floor | Kind::Bounds => Self { time: value, is_open: false, tag },
@@ -252,22 +252,22 @@ impl Entry {
 
 /// Two values that a sequence's row has had.
 #[derive(Clone, Copy)]
-pub(in crate::evidence) struct Checkpoint {
+pub(crate) struct Checkpoint {
     /// A value that is on disk.
-    pub(in crate::evidence) synced: i64,
+    pub(crate) synced: i64,
     /// A value that was confirmed at `time`, on the nodes' clocks.
-    pub(in crate::evidence) pending: i64,
-    pub(in crate::evidence) time: i64,
+    pub(crate) pending: i64,
+    pub(crate) time: i64,
 }
 
 impl Checkpoint {
-    pub(in crate::evidence) fn decode(Entry { time, tag, .. }: Entry) -> Self {
+    pub(crate) fn decode(Entry { time, tag, .. }: Entry) -> Self {
         let (synced, pending) = tag.as_u64_pair();
         Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }
     }
 
     /// Of two entries with the same time, the one that has nothing pending counts.
-    pub(in crate::evidence) fn encode(self) -> Entry {
+    pub(crate) fn encode(self) -> Entry {
         let tag = Uuid::from_u64_pair(self.synced.cast_unsigned(), self.pending.cast_unsigned());
         Entry { time: self.time, is_open: self.synced == self.pending, tag }
     }

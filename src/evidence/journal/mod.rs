@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 pub(crate) use self::declaration::{Choice, DeclarationEntry, Declarations};
-pub(super) use self::entry::Checkpoint;
+pub(crate) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 pub(super) use self::nodes::StoredNodes;
 pub(super) use self::urls::UrlRecord;
@@ -36,14 +36,14 @@ use crate::values::SequenceName;
 /// The journal of one store, for requests with one deadline.
 #[derive(Clone, Copy)]
 pub(crate) struct Journal<'a> {
-    pub(super) locations: &'a Locations,
+    pub(crate) locations: &'a Locations,
     /// The instances whose entries apply, if there may be others than the current one.
     instances: Option<&'a Instances>,
     /// The locations that an operator has been told are unreadable.
     reported: Option<&'a [WatermarkFailure]>,
     /// Whether the [remote](Locations::is_remote) locations are left out of reads.
     is_local: bool,
-    pub(super) deadline: Instant,
+    pub(crate) deadline: Instant,
 }
 
 /// The entry that counts, among those of all locations.

@@ -2,8 +2,8 @@
 
 use tokio::time::Instant;
 
-use crate::handle::{LeaseObservation, StoreHandle};
 use crate::lease::timing;
+use crate::protocol::handle::{LeaseObservation, StoreHandle};
 use crate::store::{LeaseChange, LeaseRow, StoreError, Swapped};
 use crate::values::SequenceName;
 

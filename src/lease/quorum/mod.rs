@@ -18,7 +18,7 @@ use uuid::Uuid;
 use self::member::Member;
 use self::votes::{Votes, majority};
 use super::{Lease, LeaseBuilder, free};
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::runtime::{self, ClientRng, OsEntropy, TIMEOUT, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, Row, Store, StoreError, StoreErrorKind, StoreFuture,

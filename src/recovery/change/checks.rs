@@ -5,7 +5,7 @@ use crate::catalog::protection::{first_per_key, refuses_keys};
 use crate::catalog::{Catalog, inventory};
 use crate::error::{Error, Suggestion};
 use crate::evidence::{Declaration, Kind, disputed, lost_declaration, refused, wrong_store};
-use crate::handle::StoreHandleExt as _;
+use crate::protocol::handle::StoreHandleExt as _;
 use crate::recovery::{RecoveryOptions, RecoveryRun};
 use crate::runtime::boxed;
 use crate::store::{Listed, StoreErrorKind};

@@ -12,16 +12,16 @@ use uuid::Uuid;
 use super::checks;
 use super::copy::copy_evidence;
 use super::plan::{ChangeStep, Database, Former, Recorded, Side, plan};
+use crate::catalog::admission::{self, Admission};
 use crate::catalog::protection::watch_nodes;
-use crate::catalog::skipping::{self, Admission};
 use crate::catalog::{Catalog, inventory};
+use crate::claim::reconcile::{Reconciled, reconcile_into};
 use crate::error::Error;
 use crate::evidence::{
     Access, Choice, DECLARATION_LIFETIME, Declaration, DeclarationEntry, Declarations, Entry,
     Journal, Kind, name_of,
 };
 use crate::recovery::apply;
-use crate::recovery::reconcile::{Reconciled, reconcile_into};
 use crate::runtime::boxed;
 use crate::store::WatermarkStore;
 
@@ -244,7 +244,7 @@ impl Driver {
             ChangeStep::RecordNodes => self.record_nodes().await?,
             ChangeStep::Watch(declaration) => {
                 let catalog = self.assuming(Side::Neither, declaration);
-                self.watch = Some(skipping::enter(&catalog).await?);
+                self.watch = Some(admission::enter(&catalog).await?);
             }
             ChangeStep::AwaitDisk => self.await_disk().await?,
             ChangeStep::WriteHeartbeat => self.write_heartbeat().await?,

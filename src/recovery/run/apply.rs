@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::candidate::Candidate;
 use super::{Input, Proposal, RecoveryRun, Timeouts};
-use crate::catalog::{Catalog, disk, skipping};
+use crate::catalog::{Catalog, admission, disk};
 use crate::error::Error;
 use crate::evidence::Kind;
 use crate::recovery::apply::Ending;
@@ -106,7 +106,7 @@ impl<I: Input> RecoveryRun<I> {
     /// The skip runs only after the recovery, because moving the rows earlier would hide a restore.
     pub(super) async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
-        let entered = match skipping::enter_if_declared(&catalog).await {
+        let entered = match admission::enter_if_declared(&catalog).await {
             // The store is not known to skip, and the operator has accepted unreadable sources.
             Err(_) if self.options.ignore_unreadable && !catalog.store.guard().skips() => {
                 return Ok(());

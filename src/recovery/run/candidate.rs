@@ -18,14 +18,14 @@ pub(super) struct Candidate {
 }
 
 #[derive(Debug)]
-pub(in crate::recovery) enum Proposal {
+pub(crate) enum Proposal {
     Row(Box<Plan>),
     Keys(Box<KeyRecovery>),
 }
 
 impl Proposal {
     /// Gathers the evidence for a sequence. The outer error comes from `input`.
-    pub(in crate::recovery) async fn gather(
+    pub(crate) async fn gather(
         catalog: &Catalog,
         name: &SequenceName,
         options: &RecoveryOptions,
@@ -74,7 +74,7 @@ impl Proposal {
     }
 
     /// Moves the row or the keys as planned.
-    pub(in crate::recovery) async fn apply(
+    pub(crate) async fn apply(
         &mut self,
         catalog: &Catalog,
         input: &impl Input,
@@ -85,7 +85,7 @@ impl Proposal {
         }
     }
 
-    pub(in crate::recovery) fn plan(&self) -> &Plan {
+    pub(crate) fn plan(&self) -> &Plan {
         match self {
             Self::Row(plan) => plan,
             Self::Keys(keys) => keys.plan(),

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::candidate::Candidate;
-pub(super) use self::candidate::Proposal;
+pub(crate) use self::candidate::Proposal;
 pub(super) use self::gather::Servers;
 pub use self::hosts::Host;
 pub use self::input::Input;

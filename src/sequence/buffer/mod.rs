@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 
 pub(crate) use self::blocks::Blocks;
 use self::dispenser::{Dispenser, Retracted};
-use crate::handle::RecordWriter;
+use crate::protocol::handle::RecordWriter;
 use crate::runtime::lock;
 use crate::values::{Definition, LamportTimestamp};
 

@@ -6,7 +6,7 @@
 use std::sync::Once;
 
 use crate::evidence::WatermarkKind;
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 
 /// Warns once in each process if the lack of `sqlite` can hide lost writes from `store`.
 pub(super) fn warn_without_sqlite(store: &StoreHandle) {

@@ -16,7 +16,7 @@ use super::generator::{Generator, Policy};
 use super::supervisor::{prioritize, recovering, reopen_parent};
 use super::{Sequence, State, Statistics};
 use crate::error::Error;
-use crate::handle::StoreHandle;
+use crate::protocol::handle::StoreHandle;
 use crate::protocol::{Parent, Protocol, escalated};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, GRACE, boxed, lock};

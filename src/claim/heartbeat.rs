@@ -1,0 +1,155 @@
+//! The heartbeat, which shows whether a reservation would succeed. It also notices that the store
+//! or its declared watermark store has lost writes, even if no client uses what was lost (S31).
+//!
+//! A *heartbeat* is a journal entry that a client regularly writes to both databases, and expects
+//! to find again. A *comparison* gives each database what only the other has. Clients agree on who
+//! runs it through one further entry (see `standing.rs`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::comparisons::Comparisons;
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::{Access, Entry, Heartbeat, Journal};
+use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
+use crate::runtime::{self, ClientRng, Entropy, boxed};
+use crate::skip::guard::Method;
+use crate::store::StoreError;
+use crate::values::SequenceName;
+
+pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A heartbeat that takes longer may have waited for a failover.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Each server picks two of this many entries, so that it rarely hides a loss from another.
+const ENTRIES: usize = 1000;
+
+/// Sends the heartbeats of one store handle.
+pub(crate) struct Monitor<'a> {
+    store: &'a StoreHandle,
+    comparisons: &'a Comparisons,
+    /// Identifies this client's requests for a comparison.
+    client: Uuid,
+    /// The number of the latest heartbeat's entry.
+    number: usize,
+    previous: Option<Heartbeat>,
+    repairs: u64,
+}
+
+impl<'a> Monitor<'a> {
+    pub(crate) fn new(
+        store: &'a StoreHandle,
+        entropy: Arc<dyn Entropy>,
+        comparisons: &'a Comparisons,
+    ) -> Self {
+        let rng = ClientRng::draw(entropy).ok();
+        let number = rng.as_ref().map_or(0, |rng| rng.below(ENTRIES));
+        let client = rng.and_then(|rng| rng.attempt().ok()).unwrap_or(Uuid::max());
+        Self { store, comparisons, client, number, previous: None, repairs: 0 }
+    }
+
+    /// Sends a heartbeat, and makes its result the handle's health.
+    #[boxed]
+    pub(crate) async fn beat(&mut self) {
+        // After a failure, allow for a database that is only slow.
+        let timeout = if self.store.outage().is_some() { runtime::TIMEOUT } else { TIMEOUT };
+        let began = Instant::now();
+        let result = self.send(began + timeout).await;
+        self.store.set_health(began, result);
+    }
+
+    /// Checks this client's settings against the store's declaration. With a declared watermark
+    /// store, also writes a heartbeat to both databases, and requests a comparison of the two if
+    /// either may have lost writes.
+    async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
+        // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
+        let previous = self.previous.take();
+        let store = self.store;
+        let journal = store.locations().journal(deadline);
+
+        let claims = || store.guard().due_method() == Some(Method::Claims);
+        // This reads the declaration, so `claims` may change. It also writes the declaration back
+        // to a store that has lost it.
+        journal.check_settings(if claims() { Access::Reserve } else { Access::Read }).await?;
+        if !claims() {
+            return Ok(());
+        }
+
+        // Alternate between two entries, so that this heartbeat does not overwrite the previous
+        // one, which has yet to be checked.
+        self.number ^= 1;
+        let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
+        let is_first = self.comparisons.is_starting();
+        let exchanged = exchange(journal, name, previous, is_first).await;
+        let Exchange { heartbeat, is_intact, entry: comparison_entry } = match exchanged {
+            // The store permanently refuses the heartbeat, which goes to its table of watermarks.
+            // Reservations work without that table, so test what they do need: the rows and the
+            // watermark store. This client then cannot share comparisons with others.
+            Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
+                store.store().read_quorum(name, deadline).await?;
+                self.comparisons.set_alone();
+                return journal.send_test_heartbeat().await;
+            }
+            sent => sent?,
+        };
+
+        // A loss is possible if the previous heartbeat is gone, or if a row has needed a repair
+        // since. The first heartbeat has no predecessor, but may follow a change of the SQL server.
+        let repairs = store.auto_recoveries().iter().map(|recovered| recovered.count).sum();
+        let may_have_lost = if is_first { journal.has_taken_over() } else { !is_intact };
+        if may_have_lost || repairs != self.repairs {
+            self.comparisons.require();
+        }
+        if let Some(entry) = self.comparisons.after_heartbeat(self.client, comparison_entry) {
+            journal.write_comparison(entry).await?;
+        }
+
+        self.previous = Some(heartbeat);
+        self.repairs = repairs;
+        Ok(())
+    }
+}
+
+/// What one heartbeat has written and read.
+struct Exchange {
+    heartbeat: Heartbeat,
+    /// Whether both databases still had the previous heartbeat.
+    is_intact: bool,
+    /// The entry through which clients share a comparison.
+    entry: Entry,
+}
+
+/// Sends a heartbeat, and reads the entry through which clients share a comparison.
+async fn exchange(
+    journal: Journal<'_>,
+    name: &SequenceName,
+    previous: Option<Heartbeat>,
+    is_first: bool,
+) -> Result<Exchange, StoreError> {
+    // The heartbeats of a client that asks and one that answers must leave no time uncovered. So a
+    // client asks after its first heartbeat, and reads a request before any later one (S31).
+    let before = if is_first { None } else { Some(journal.read_comparison().await?) };
+    let sent = journal.send_heartbeat(name, previous).await?;
+    let entry = match before {
+        Some(entry) => entry,
+        None => journal.read_comparison().await?,
+    };
+    Ok(Exchange { heartbeat: sent.heartbeat, is_intact: sent.is_intact, entry })
+}
+
+/// Fails if the store's tables or its protection would keep a new client from reserving.
+#[boxed]
+pub async fn check_admission(catalog: &Catalog) -> Result<(), Error> {
+    catalog.with_journal(Journal::check_admission).await
+}
+
+/// Fails unless the watermark store accepts a write, which affects no client.
+#[boxed]
+pub async fn send_test_heartbeat(catalog: &Catalog) -> Result<(), Error> {
+    catalog.with_journal(Journal::send_test_heartbeat).await
+}

@@ -1,0 +1,557 @@
+//! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
+//!
+//! `watch.rs` polls the nodes, and `restarts.rs` decides which restarts may have lost writes. Each
+//! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
+//! only if that [is still current](Guard::is_current) at its end. Automatic recovery asks for the
+//! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
+//! A sequence whose own replicas had no loss needs no release (S24).
+//!
+//! `protocol/protection/skip.rs` explains why this prevents duplicates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout, timeout_at};
+use uuid::Uuid;
+
+use super::checkpoint::SyncProgress;
+use super::reachability::UNREACHABLE_HINT;
+use crate::crashes::losses::{Era, Losses, LostRows};
+use crate::crashes::restarts::{Finding, Restarts};
+use crate::evidence::declaration::refused;
+use crate::evidence::{Declaration, Locations};
+use crate::protocol::obstacle::ways_to_allow_keys;
+use crate::runtime::{Clock, TIMEOUT, lock};
+use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
+use crate::values::SequenceName;
+
+/// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
+pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
+/// The shortest pause between two polls.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A request gets half of this, so a hung node does not make the view of the others too old.
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest pause between two looks at the guard.
+pub(crate) const TICK: Duration = Duration::from_millis(200);
+
+/// How a handle recovers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    /// Ordinary sequences skip ahead after every possible loss (S25).
+    Skip,
+    /// Ranges are claimed in the watermark store, so the nodes do not matter (S29).
+    Claims,
+}
+
+/// What other clients have recorded in the journal, as far as it is new to this one.
+pub(super) struct Recorded {
+    pub(super) start_times: BTreeMap<Uuid, NodeStatus>,
+    /// The checksum of a ring (S24).
+    pub(super) ring: Option<Uuid>,
+}
+
+/// A poll to which enough nodes have responded to rule out an unnoticed loss.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct View {
+    /// When it was requested, on the client's clock.
+    requested: Duration,
+    /// When it was taken, on the nodes' clocks.
+    pub(super) time: i64,
+    /// The time of the latest restart or possible loss, on the same clocks.
+    pub(super) disturbed: i64,
+    /// How long an acknowledged write may take to reach the disks.
+    pub(super) sync_time: Duration,
+    /// The checksum of its ring.
+    ring: Option<Uuid>,
+}
+
+impl View {
+    /// Returns whether the nodes were seen running after they had synced what was `written` then.
+    pub(super) fn is_synced(&self, written: Duration) -> bool {
+        self.requested >= written + self.sync_time
+    }
+}
+
+/// A store handle's view of the nodes.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) locations: Arc<Locations>,
+    /// Each follower that recovers holds a clone.
+    followers: Arc<()>,
+    changes: Notify,
+    /// Notified whenever a caller relies on the view, which causes one more poll.
+    pub(super) demand: Notify,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The method that the other fields belong to.
+    method: Option<Method>,
+    /// The number of the current era.
+    era: u64,
+    restarts: Restarts,
+    latest_poll: Option<Nodes>,
+    view: Option<View>,
+    /// The rows that `view` does not cover.
+    unwatched: BTreeSet<Rows>,
+    /// The latest view that covered all rows.
+    complete_view: Option<View>,
+    /// Why the nodes cannot be watched.
+    refusal: Option<StoreError>,
+    /// Why automatic recovery cannot release the sequences.
+    obstacle: Option<StoreError>,
+    /// How far each sequence is on disk (S33).
+    synced: BTreeMap<SequenceName, SyncProgress>,
+    /// When each sequence last began to wait for the disk.
+    waits: BTreeMap<SequenceName, Instant>,
+    losses: u64,
+    loss_time: i64,
+    /// The rows that have had a loss since all sequences were last dealt with.
+    lost: Arc<LostRows>,
+    /// The number of losses after which all sequences were dealt with.
+    settled: Option<u64>,
+    /// The sequences that were dealt with after their latest loss.
+    released: BTreeSet<SequenceName>,
+    /// How often callers have asked for each sequence that was not available.
+    wanted: BTreeMap<SequenceName, u64>,
+}
+
+impl State {
+    /// Returns the current era, for this sequence or for all.
+    fn era_of(&self, name: Option<&SequenceName>) -> Era {
+        let ring = self.restarts.ring.as_ref();
+        Era { number: self.era, row: ring.zip(name).map(|(ring, name)| ring.token_of(name)) }
+    }
+
+    /// Returns whether all sequences have been dealt with since the latest loss.
+    fn is_settled(&self) -> bool {
+        self.settled == Some(self.losses)
+    }
+
+    /// Returns whether no skip is due for this sequence, or for any.
+    fn is_released(&self, name: Option<&SequenceName>) -> bool {
+        // Without any loss, sequences wait for the first record of the start times instead.
+        let is_spared = || self.losses > 0 && self.lost.latest(self.era_of(name).row).is_none();
+        self.is_settled() || name.is_some_and(|name| self.released.contains(name) || is_spared())
+    }
+
+    /// Begins a new era, which invalidates the reservations in flight. The affected sequences must
+    /// be dealt with again, even if they were released after an earlier loss.
+    fn add_loss(&mut self, lost: &LostRows, time: i64) {
+        self.losses += 1;
+        self.loss_time = self.loss_time.max(time);
+        self.era += 1;
+        Arc::make_mut(&mut self.lost).add_all(lost);
+
+        let mut released = std::mem::take(&mut self.released);
+        released.retain(|name| lost.latest(self.era_of(Some(name)).row).is_none());
+        self.released = released;
+    }
+
+    /// Renews the view for the rows of which enough replicas have responded to rule out another
+    /// loss.
+    fn renew_view(&mut self, nodes: &Nodes, unwatched: BTreeSet<Rows>, requested: Duration) {
+        if unwatched.iter().any(Rows::is_all) {
+            return;
+        }
+
+        let known = || self.restarts.known.values();
+        let period = known().map(|node| node.sync_period).max().unwrap_or_default();
+        self.view = Some(View {
+            requested,
+            time: known().map(|node| node.seen).fold(0, i64::max),
+            disturbed: known().map(|node| node.started).fold(self.loss_time, i64::max),
+            // Cassandra stops acknowledging writes if a sync is late by half of its period.
+            sync_time: period * 3 / 2,
+            ring: nodes.ring_checksum(),
+        });
+
+        if unwatched.is_empty() {
+            self.complete_view = self.view;
+        }
+        self.unwatched = unwatched;
+    }
+
+    /// Returns the latest view that covers this row, or all rows.
+    fn view_of(&self, row: Option<Token>) -> Option<View> {
+        let is_unwatched = self.unwatched.iter().any(|rows| rows.may_include(row));
+        let view = if is_unwatched { self.complete_view } else { self.view };
+        // A restart that may yet count as a loss also invalidates the views before it. Automatic
+        // recovery would otherwise record its start time as dealt with.
+        view.filter(|_| !self.restarts.is_undecided(row))
+    }
+
+    /// Explains why there is no recent view.
+    fn lack_of_view(&self) -> StoreError {
+        const TOO_FEW: &str = "too few nodes respond to tell whether the cluster has crashed";
+
+        let poll = self.latest_poll.as_ref().filter(|poll| !poll.silent_addresses.is_empty());
+        let Some(poll) = poll.filter(|_| !self.restarts.doubted.is_empty()) else {
+            return waiting(TOO_FEW);
+        };
+        let hint = match poll.silence {
+            Silence::Down if self.restarts.can_skip_silent_nodes => {
+                "the cluster reports those nodes as down; start them, or allow a timeout of a \
+                 minute so that the sequences can skip ahead and continue without them"
+            }
+            Silence::Down => "the cluster reports those nodes as down; start them",
+            _ => UNREACHABLE_HINT,
+        };
+        let addresses = poll.silent_addresses.join(", ");
+        waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
+    }
+
+    /// Explains why a sequence is not released yet.
+    fn lack_of_release(&self) -> StoreError {
+        match &self.obstacle {
+            Some(obstacle) => obstacle.clone(),
+            None if self.losses == 0 => waiting("the nodes' start times are not recorded yet"),
+            None => waiting("the cluster may have lost writes, and is being recovered"),
+        }
+    }
+}
+
+impl Guard {
+    pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
+        Self {
+            clock,
+            locations,
+            followers: Arc::default(),
+            changes: Notify::new(),
+            demand: Notify::new(),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Asks for automatic recovery until the result is dropped.
+    pub(crate) fn add_follower(&self) -> Arc<()> {
+        self.followers.clone()
+    }
+
+    /// Returns whether the store makes all of its clients watch the nodes, and skip (S32).
+    pub(crate) fn skips(&self) -> bool {
+        self.method() == Some(Method::Skip)
+    }
+
+    fn method(&self) -> Option<Method> {
+        match self.locations.declaration() {
+            Declaration::Off => None,
+            Declaration::Independent => Some(Method::Claims),
+            Declaration::Skip { .. } => self.locations.has_nodes().then_some(Method::Skip),
+        }
+    }
+
+    /// Returns the method that automatic recovery must run now.
+    pub(crate) fn due_method(&self) -> Option<Method> {
+        let has_followers = Arc::strong_count(&self.followers) > 1;
+        self.method().filter(|_| self.skips() || has_followers)
+    }
+
+    /// Forgets the nodes, because automatic recovery starts over with `method`.
+    pub(crate) fn reset(&self, method: Option<Method>) {
+        let mut state = lock(&self.state);
+        *state = State { method, era: state.era + 1, ..State::default() };
+    }
+
+    /// Waits for a new view or the release of all sequences, but no longer than a [`TICK`].
+    pub(crate) async fn changed(&self) {
+        let _ = timeout(TICK, self.changes.notified()).await;
+    }
+
+    /// Waits for a recent view, which an idle client lacks, but no longer than one poll can take.
+    pub(crate) async fn await_view(&self, deadline: Instant) {
+        let end = deadline.min(Instant::now() + POLL_TIMEOUT);
+        while self.skips() {
+            let changed = self.changes.notified();
+            self.demand.notify_one();
+            let view = self.check_any_view(&lock(&self.state));
+            let is_pending = view.is_err_and(|error| error.is_transient());
+            if !is_pending || timeout_at(end, changed).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
+    /// `None` if the attempt needs no [confirmation](Self::is_current).
+    pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Era>, StoreError> {
+        if !self.skips() {
+            return Ok(None);
+        }
+        let state = lock(&self.state);
+        let era = state.era_of(name);
+        self.demand_view(&state, era.row)?;
+
+        if !state.is_released(name) {
+            let error = state.lack_of_release();
+            drop(state);
+            if let Some(name) = name {
+                self.want(name);
+            }
+            return Err(error);
+        }
+        Ok(Some(era))
+    }
+
+    /// Tells automatic recovery that a caller waits for this sequence.
+    pub(crate) fn want(&self, name: &SequenceName) {
+        *lock(&self.state).wanted.entry(name.clone()).or_default() += 1;
+        self.demand.notify_one();
+    }
+
+    /// Removes the sequence that was asked for most often, once the losses are known.
+    pub(crate) fn take_wanted(&self) -> Option<(SequenceName, Losses)> {
+        let name = lock(&self.state).wanted.iter().max_by_key(|(_, count)| **count)?.0.clone();
+        let losses = self.losses()?;
+        lock(&self.state).wanted.remove(&name);
+        Some((name, losses))
+    }
+
+    /// Like [`admit`](Self::admit), but for a key, which cannot skip.
+    pub(crate) fn admit_key(&self) -> Result<(), StoreError> {
+        let needs_consent = self.skips() && self.locations.declaration() == Declaration::SKIP;
+        if needs_consent && !self.demand_view(&lock(&self.state), None)?.sync_time.is_zero() {
+            return Err(refused(
+                "a crash of this cluster could repeat the numbers of keys, so none was reserved",
+                ways_to_allow_keys(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns whether `era` still lasts. Fails while no recent view can rule out a loss (S24).
+    pub(crate) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
+        let state = lock(&self.state);
+        if state.era != era.number {
+            return Ok(false);
+        }
+        self.demand_view(&state, era.row)?;
+        Ok(true)
+    }
+
+    /// Returns whether `era` is already known to have ended.
+    pub(crate) fn is_outdated(&self, era: Era) -> bool {
+        lock(&self.state).era != era.number
+    }
+
+    /// Returns the current view, if it confirms `era`.
+    pub(super) fn view(&self, era: Era) -> Option<View> {
+        let state = lock(&self.state);
+        self.demand_view(&state, era.row).ok().filter(|_| state.era == era.number)
+    }
+
+    /// Like [`check_view`](Self::check_view), but also asks for the next poll. The view therefore
+    /// stays recent for as long as a caller keeps asking.
+    fn demand_view(&self, state: &State, row: Option<Token>) -> Result<View, StoreError> {
+        self.demand.notify_one();
+        self.check_view(state, row)
+    }
+
+    /// Returns a recent view that covers this row, or all rows.
+    fn check_view(&self, state: &State, row: Option<Token>) -> Result<View, StoreError> {
+        self.check_age(state, state.view_of(row))
+    }
+
+    /// Returns a recent view that covers at least some rows.
+    fn check_any_view(&self, state: &State) -> Result<View, StoreError> {
+        let is_partial = !state.unwatched.is_empty();
+        self.check_age(state, if is_partial { state.view } else { state.view_of(None) })
+    }
+
+    fn check_age(&self, state: &State, view: Option<View>) -> Result<View, StoreError> {
+        if let Some(refusal) = &state.refusal {
+            return Err(refusal.clone());
+        }
+
+        let is_recent =
+            |view: View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
+        match view {
+            Some(view) if is_recent(view) && state.method == self.method() => Ok(view),
+            _ => Err(state.lack_of_view()),
+        }
+    }
+
+    /// Returns how long an acknowledged write may take to reach the disks.
+    pub(crate) fn sync_time(&self) -> Duration {
+        lock(&self.state).view.map_or(Duration::ZERO, |view| view.sync_time)
+    }
+
+    /// Returns how long to wait for a view which shows that a write is on disk.
+    pub(super) fn sync_timeout(&self) -> Duration {
+        self.sync_time() + TIMEOUT
+    }
+
+    /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
+    pub(crate) fn max_wait(&self) -> Duration {
+        let may_wait =
+            self.skips() && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
+        if may_wait { self.sync_timeout() } else { Duration::ZERO }
+    }
+
+    /// Returns a value of the sequence that is known to be on disk.
+    pub(crate) fn synced(&self, name: &SequenceName) -> Option<i64> {
+        lock(&self.state).synced.get(name)?.synced
+    }
+
+    pub(super) fn with_progress<T>(
+        &self,
+        name: &SequenceName,
+        apply: impl FnOnce(&mut SyncProgress) -> T,
+    ) -> T {
+        apply(lock(&self.state).synced.entry(name.clone()).or_default())
+    }
+
+    /// Returns the latest view of a sequence, however old it is. It suffices only for estimates.
+    pub(super) fn latest_view(&self, name: &SequenceName) -> Option<(Era, View)> {
+        let state = lock(&self.state);
+        let era = state.era_of(Some(name));
+        state.view_of(era.row).map(|view| (era, view))
+    }
+
+    /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.
+    pub(crate) fn latest_poll(&self) -> Option<Nodes> {
+        lock(&self.state).latest_poll.clone()
+    }
+
+    /// Returns the silent nodes that the next poll must ask the cluster about.
+    pub(super) fn doubted(&self) -> BTreeSet<Uuid> {
+        lock(&self.state).restarts.doubted.clone()
+    }
+
+    /// Returns when a reservation of this sequence last began to wait for the disk (S33).
+    pub(crate) fn last_wait(&self, name: &SequenceName) -> Option<Instant> {
+        lock(&self.state).waits.get(name).copied()
+    }
+
+    pub(super) fn begin_wait(&self, name: &SequenceName) {
+        lock(&self.state).waits.insert(name.clone(), Instant::now());
+    }
+
+    /// Returns whether rows may be behind because a skip is still due. This causes no poll, so an
+    /// idle client cannot rule that out shortly before its next one.
+    pub(crate) fn may_skip_soon(&self) -> bool {
+        let state = lock(&self.state);
+        self.skips() && (!state.is_settled() || self.check_view(&state, None).is_err())
+    }
+
+    /// Returns whether a possible loss has yet to be dealt with.
+    pub(super) fn is_recovering(&self) -> bool {
+        let state = lock(&self.state);
+        state.losses > state.settled.unwrap_or(0)
+    }
+
+    /// Makes reservations fail with `refusal` until the next view.
+    pub(super) fn refuse(&self, refusal: StoreError) {
+        lock(&self.state).refusal = Some(refusal);
+        self.changes.notify_waiters();
+    }
+
+    /// Says why automatic recovery cannot proceed without help, or that it has tried without such a
+    /// failure. The sequences that wait for it fail with this error.
+    pub(crate) fn set_obstacle(&self, obstacle: Option<StoreError>) {
+        lock(&self.state).obstacle = obstacle;
+    }
+
+    /// Processes a poll of the nodes that was `requested` at that time, and wakes the callers that
+    /// wait for one. Whatever is new to this client is compared with what is `recorded`.
+    pub(super) fn observe(&self, nodes: &Nodes, recorded: Recorded, requested: Duration) {
+        let mut state = lock(&self.state);
+        state.refusal = None;
+        state.latest_poll = Some(nodes.clone());
+
+        // Never replace what this client has seen itself. If its polling task was restarted, the
+        // journal may by now have a node's restart that this client has yet to count as a loss.
+        for (id, status) in recorded.start_times {
+            state.restarts.known.entry(id).or_insert(status);
+        }
+        if state.restarts.ring.is_none() {
+            state.restarts.recorded_ring = recorded.ring;
+        }
+
+        let Finding { lost, unwatched } = state.restarts.observe(nodes, requested);
+        let loss_time = lost.latest(None);
+        if let Some(time) = loss_time {
+            state.add_loss(&lost, time);
+        }
+        state.renew_view(nodes, unwatched, requested);
+        drop(state);
+
+        self.changes.notify_waiters();
+        if loss_time.is_some() {
+            let location = self.locations.store.location();
+            tracing::warn!(location, "nodes were down together, so writes may have been lost");
+        }
+    }
+
+    /// Notes that the journal has this checksum of the ring. From the next poll on, only a row's
+    /// own replicas can make it wait or skip (S24).
+    pub(crate) fn set_recorded_ring(&self, checksum: Uuid) {
+        lock(&self.state).restarts.recorded_ring = Some(checksum);
+    }
+
+    /// Returns the losses so far, or `None` while a further one cannot be ruled out for any row.
+    pub(crate) fn losses(&self) -> Option<Losses> {
+        let state = lock(&self.state);
+        // S34: a change of protection fails after a new loss, and leaves it to the old protection.
+        let is_changing_protection = self.locations.assumed.is_some();
+        let has_new_loss = state.settled.is_some() && !state.is_settled();
+        if is_changing_protection && has_new_loss {
+            return None;
+        }
+
+        let is_known = if self.skips() {
+            self.check_any_view(&state).is_ok()
+        } else {
+            state.method == self.method()
+        };
+        let complete_view = self.check_view(&state, None).ok();
+        let ring = complete_view.and_then(|view| view.ring);
+        is_known.then(|| Losses {
+            count: state.losses,
+            era: state.era_of(None),
+            at: state.loss_time,
+            nodes: state.restarts.known.clone(),
+            is_complete: complete_view.is_some(),
+            new_ring: ring.filter(|_| ring != state.restarts.recorded_ring),
+            rows: state.lost.clone(),
+            ring: state.restarts.ring.clone(),
+        })
+    }
+
+    pub(crate) fn is_settled(&self, losses: &Losses) -> bool {
+        lock(&self.state).settled == Some(losses.count)
+    }
+
+    pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
+        lock(&self.state).is_released(Some(name))
+    }
+
+    /// Lets reservations of these sequences continue after `losses`. Returns `false`, and does
+    /// nothing, if there has been a further loss.
+    pub(crate) fn release(&self, losses: &Losses, names: &[SequenceName]) -> bool {
+        let mut state = lock(&self.state);
+        if state.losses != losses.count {
+            return false;
+        }
+        state.released.extend(names.iter().cloned());
+        true
+    }
+
+    /// Lets all reservations continue after `losses`, unless there has been a further loss.
+    pub(crate) fn release_all(&self, losses: &Losses) {
+        let mut state = lock(&self.state);
+        if state.losses == losses.count {
+            state.settled = Some(losses.count);
+            state.lost = Arc::default();
+            self.changes.notify_waiters();
+        }
+    }
+}
+
+fn waiting(reason: &str) -> StoreError {
+    StoreError::new(StoreErrorKind::NotApplied, reason)
+}

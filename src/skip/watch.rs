@@ -1,0 +1,134 @@
+//! Polls the nodes for the guard (S24).
+//!
+//! Uniqueness needs a recent view only around a reservation or a wait, which ask for one. The other
+//! polls prevent needless skips: a restart is harmless only if the other replicas were seen running
+//! after it.
+//!
+//! The *guard* holds back reservations after a crash, until their sequence has *skipped* past the
+//! IDs that it may have lost. A *view* is a poll to which enough nodes have responded to rule out
+//! an unnoticed crash.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::{join, try_join};
+use tokio::time::{Instant, sleep, timeout_at};
+use uuid::Uuid;
+
+use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Recorded};
+use super::reachability::Reachability;
+use crate::evidence::{Journal, Kind, name_of};
+use crate::runtime::TIMEOUT;
+use crate::store::{NodeStatus, Nodes, StoreError};
+
+/// The time between two polls while nothing happens. Cassandra takes longer than this to restart.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long polls stay frequent after a node has left or returned, because the next may follow.
+const ALERT_TIME: Duration = Duration::from_secs(60);
+
+impl Guard {
+    /// Polls the start times of the nodes, so that the guard notices restarts. Runs until the
+    /// future is dropped, but returns at once if the store has no nodes, as with SQLite.
+    pub(crate) async fn watch(&self) {
+        let store = &self.locations.store;
+        let mut previous = Nodes::default();
+        let mut reachability = Reachability::default();
+        let mut alert_until = Instant::now();
+
+        loop {
+            let began = Instant::now();
+            let requested = self.clock.elapsed();
+            let Some(poll) = store.nodes(&previous, began + POLL_TIMEOUT) else { return };
+            let nodes = poll.await;
+
+            if let Some(refusal) = nodes.refusal {
+                // This poll cannot show restarts, as behind a proxy.
+                self.refuse(refusal);
+            } else {
+                // A short command can end right after the first view, so warn before that.
+                if previous.all.is_empty() {
+                    reachability.check(&**store, &nodes).await;
+                }
+
+                let start_times = self.read_recorded(&nodes, &previous);
+                match try_join(start_times, self.read_ring(&nodes, &previous)).await {
+                    Ok((start_times, ring)) => {
+                        // If one node has left or returned, the next may follow, so poll often.
+                        if nodes.differ_from(&previous) {
+                            alert_until = Instant::now() + ALERT_TIME;
+                        }
+                        self.observe(&nodes, Recorded { start_times, ring }, requested);
+                        previous = Nodes { doubted: self.doubted(), ..nodes };
+                    }
+                    // Opening a sequence reports the same failure.
+                    Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),
+                }
+            }
+
+            join(sleep(POLL_INTERVAL), reachability.check(&**store, &previous)).await;
+
+            // While all is quiet, wait longer, unless a caller needs a recent view.
+            if Instant::now() >= alert_until && !self.is_recovering() {
+                let _ = timeout_at(began + IDLE_INTERVAL, self.demand.notified()).await;
+            }
+        }
+    }
+
+    /// Returns the checksum of the ring that clients have recorded, if this is the first of the
+    /// polls that has a ring to compare it with (S24).
+    async fn read_ring(&self, nodes: &Nodes, previous: &Nodes) -> Result<Option<Uuid>, StoreError> {
+        if !self.skips() || nodes.ring.is_none() || previous.ring.is_some() {
+            return Ok(None);
+        }
+        let journal = self.locations.journal(Instant::now() + TIMEOUT);
+        Ok(journal.read(Kind::Ring, &Kind::Ring.name()).await?.map(|entry| entry.tag))
+    }
+
+    /// Returns the start times that clients have recorded in the journal, for the nodes that the
+    /// `previous` poll did not have. They reveal restarts from before this client began to watch.
+    async fn read_recorded(
+        &self,
+        nodes: &Nodes,
+        previous: &Nodes,
+    ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
+        // A client that does not skip learns of earlier losses from its watermark store (S30).
+        if !self.skips() {
+            return Ok(BTreeMap::new());
+        }
+
+        let journal = self.locations.journal(Instant::now() + TIMEOUT);
+        let new = nodes.all.keys().filter(|id| !previous.all.contains_key(id));
+        let recorded = journal.read_nodes(new).await?;
+        let is_unrecorded = previous.all.is_empty() && recorded.is_empty();
+        let has_only_other_nodes = is_unrecorded && has_other_nodes(journal, nodes).await?;
+        if !has_only_other_nodes {
+            return Ok(recorded);
+        }
+
+        // The journal has start times, but none of a current node. Releases up to 0.1.6 could
+        // record host IDs that the driver had invented, and may then have missed a crash. A start
+        // time of zero makes every node count as restarted.
+        let long_ago = |status: Option<NodeStatus>| {
+            let period =
+                status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |status| status.sync_period);
+            NodeStatus::new(0, 0, period)
+        };
+        Ok(nodes.all.iter().map(|(id, status)| (*id, long_ago(*status))).collect())
+    }
+}
+
+/// Returns whether the journal has the start time of a node that is not among `nodes`.
+async fn has_other_nodes(journal: Journal<'_>, nodes: &Nodes) -> Result<bool, StoreError> {
+    let Journal { locations, deadline, .. } = journal;
+    let identity = locations.identity(deadline).await?;
+    let current: BTreeSet<_> = nodes.all.keys().copied().map(name_of).collect();
+
+    for location in &locations.all {
+        let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) else { continue };
+        if location.list(&scope, deadline).await?.iter().any(|name| !current.contains(name)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,398 @@
+//! Recovers the sequences of a store handle without an operator (S25, S30).
+//!
+//! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
+//! sequence, this file decides when, and `schedule.rs` in which order. A sequence that cannot be
+//! recovered is stopped.
+//!
+//! The *guard* polls the nodes. After restarts that may have lost writes (`Losses`), it begins a
+//! new *era*, and pauses each sequence until this file *releases* it. With `Method::Skip`, the
+//! sequence first *skips* a *margin* of IDs. A *stop* differs from that pause: a client has found
+//! something wrong with the sequence itself. `recovery/mod.rs` defines the other terms.
+
+mod advance;
+mod progress;
+mod schedule;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::join;
+use tokio::sync::SemaphorePermit;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::guard::{Guard, Method, POLL_TIMEOUT, TICK};
+use crate::catalog::{Catalog, admission, disk, dropping, inventory};
+use crate::claim::resume as evidence;
+use crate::crashes::{Era, Losses};
+use crate::error::{Error, Suggestion};
+use crate::evidence::{Entry, Verdict};
+use crate::protocol::handle::{Recoveries, StoreHandle, StoreHandleExt as _};
+use crate::protocol::resume_recovered;
+use crate::recovery::{Plan, apply};
+use crate::runtime::{Entropy, Tag};
+use crate::store::{Listed, NoticeKind};
+use crate::values::SequenceName;
+
+/// How often a recovery is tried, since that of another client can interfere with it.
+const ATTEMPTS: u32 = 4;
+
+/// What the recovery of one sequence has done.
+pub(crate) enum Outcome {
+    /// Nothing had to move. The row may show another client's skip that is not yet on disk.
+    Kept { is_synced: bool },
+    /// The method does not apply to the sequence.
+    Ignored,
+    /// There is no row to skip.
+    Missing,
+    /// The sequence has moved past its evidence, by this margin.
+    Moved { margin: u64 },
+    /// The sequence is left to an operator, for this reason.
+    Refused(String),
+}
+
+/// The automatic recovery of one store handle.
+pub(crate) struct Automatic {
+    pub(crate) store: StoreHandle,
+    entropy: Arc<dyn Entropy>,
+    pub(crate) method: Method,
+    /// The sequences that are being recovered.
+    pub(crate) active: Mutex<BTreeSet<SequenceName>>,
+}
+
+impl Automatic {
+    pub(crate) fn new(store: StoreHandle, entropy: Arc<dyn Entropy>, method: Method) -> Self {
+        Self { store, entropy, method, active: Mutex::default() }
+    }
+
+    pub(crate) fn guard(&self) -> &Guard {
+        self.store.guard()
+    }
+
+    fn queue(&self) -> &Recoveries {
+        self.store.recoveries()
+    }
+
+    pub(crate) async fn work(&self) {
+        join(self.serve_callers(), self.sweep_when_due()).await;
+    }
+
+    async fn sweep_when_due(&self) {
+        let mut saved = BTreeMap::new();
+
+        loop {
+            if let Some(losses) = self.guard().losses() {
+                let result = match self.method {
+                    Method::Skip => self.skip_if_due(&losses, &mut saved).await,
+                    // S31: reconciliation examines the sequences that have not stopped.
+                    Method::Claims => self.sweep(self.queue().due(), &losses).await,
+                };
+
+                // Callers would otherwise blame the cluster for an unwritable directory.
+                self.guard().set_obstacle(match &result {
+                    Err(Error::Refused { source, .. }) if source.is_in_directory() => {
+                        Some(source.clone())
+                    }
+                    _ => None,
+                });
+
+                if let Err(error) = result {
+                    tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+                    sleep(5 * TICK).await;
+                }
+            }
+            self.guard().changed().await;
+        }
+    }
+
+    /// S25: skips after a possible loss, and then records the nodes unless they are `saved`.
+    async fn skip_if_due(
+        &self,
+        losses: &Losses,
+        saved: &mut BTreeMap<Uuid, Entry>,
+    ) -> Result<(), Error> {
+        if losses.count == 0 {
+            self.save_nodes(losses, saved).await?;
+            self.guard().release_all(losses);
+        } else if !self.guard().is_settled(losses) {
+            self.skip_all(losses).await?;
+        }
+
+        // The nodes may have restarted again, so that `losses` is outdated by now (S25).
+        if !self.guard().is_settled(losses) || self.guard().may_skip_soon() {
+            return Ok(());
+        }
+        self.save_nodes(losses, saved).await?;
+        let swept = self.sweep(self.queue().due(), losses).await;
+        swept.and(self.save_ring(losses).await)
+    }
+
+    /// Skips the sequences that this handle uses, and the others as soon as they are listed.
+    async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
+        let used = BTreeSet::from_iter(self.store.tracked_names());
+        let others = async {
+            let names = self.names_in_service().await?;
+            self.sweep(&names - &used, losses).await
+        };
+
+        let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
+        skipped.and(others)?;
+        self.guard().release_all(losses);
+        Ok(())
+    }
+
+    fn must_skip(&self, name: &SequenceName, losses: &Losses) -> bool {
+        self.method == Method::Skip && losses.count > 0 && !self.guard().is_released(name)
+    }
+
+    /// Recovers one sequence by the handle's method, and lets its generators resume if that
+    /// succeeds.
+    ///
+    /// `permit` limits the number of concurrent recoveries. It is released before a wait for the
+    /// disk, so that other sequences can proceed meanwhile.
+    async fn recover(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> Result<(), Error> {
+        let losses = &losses.of(name);
+        let must_skip = self.must_skip(name, losses);
+        let was_stopped = self.queue().is_due(name);
+
+        if self.method == Method::Claims {
+            // A watermark store knows every reservation, so the row only has to catch up with it.
+            let catalog = self.catalog();
+            let outcome =
+                self.retry_or_refuse(|is_last| evidence::recover(&catalog, name, is_last)).await?;
+            self.report(name, &outcome);
+
+            // A sequence that was found healthy may have stopped since. Concluding would remove
+            // that stop from the queue before it has been examined.
+            if was_stopped || !matches!(outcome, Outcome::Kept { .. }) {
+                self.conclude(name, outcome).await;
+            }
+        } else if must_skip && !self.guard().is_outdated(losses.era) {
+            // The sequence has yet to skip for `losses`, and no later crash has made that
+            // pointless.
+            self.check_replicas_respond(losses)?;
+
+            // A new client continues the work of earlier ones at the cost of one read each.
+            if self.store.tracked(name).is_none() && self.has_recorded_skip(name, losses).await? {
+                self.guard().release(losses, std::slice::from_ref(name));
+                return Ok(());
+            }
+
+            let outcome = self.retry_or_refuse(|is_last| self.skip(name, losses, is_last)).await?;
+            if matches!(outcome, Outcome::Refused(_)) {
+                self.stop(name, losses).await?;
+            }
+            self.report(name, &outcome);
+            drop(permit);
+            self.release(name, outcome, losses).await?;
+        } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
+            // No new crash explains this stop, so the margin may not cover its cause. The sequence
+            // is recovered only if all that it has lost is an earlier skip.
+            let outcome = self.retry_or_refuse(|_| self.pass_lost_skip(name)).await?;
+            self.report(name, &outcome);
+            drop(permit);
+
+            if matches!(outcome, Outcome::Moved { .. }) {
+                self.wait_for_sync(losses.era, &[]).await;
+            }
+            self.conclude(name, outcome).await;
+        }
+        Ok(())
+    }
+
+    /// Fails while silent replicas may hide a further loss of the row that `losses` concern (S24).
+    fn check_replicas_respond(&self, losses: &Losses) -> Result<(), Error> {
+        let location = self.store.location_arc().clone();
+        let checked = self.guard().is_current(losses.era).map(drop);
+        checked.map_err(|error| Error::from_read_error(location, POLL_TIMEOUT, error))
+    }
+
+    /// Ends the pause that a possible loss has imposed on a sequence, once its `outcome` is on
+    /// disk.
+    ///
+    /// A refused sequence is released too. From then on, only its stop in the journal holds it
+    /// back, so that stop must be on disk just like a skip.
+    async fn release(
+        &self,
+        name: &SequenceName,
+        outcome: Outcome,
+        losses: &Losses,
+    ) -> Result<(), Error> {
+        let mut names = std::slice::from_ref(name);
+        match outcome {
+            // Release no name. If the sequence is created before all have skipped, it must skip
+            // too.
+            Outcome::Missing => names = &[],
+            Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
+            _ => {
+                if matches!(outcome, Outcome::Refused(_)) {
+                    // The stop is in the journal, on other replicas than the row (S24).
+                    self.wait_for_sync(losses.era.for_all_rows(), names).await;
+                } else if !self.is_skip_on_disk(name, losses).await {
+                    self.wait_for_sync(losses.era, names).await;
+                }
+
+                // The cluster may have crashed again, so the sequence must wait for the next skip.
+                if self.guard().is_outdated(losses.era) {
+                    return Ok(());
+                }
+                // The next reservation overwrites the UUID by which other clients recognize the
+                // skip in the row, so record the skip in the journal (S25).
+                self.save_skip(name, losses).await?;
+            }
+        }
+
+        // A crash during the wait may not have been noticed yet. Releasing is still safe, because
+        // each reservation checks the nodes itself.
+        if self.guard().release(losses, names) {
+            self.conclude(name, outcome).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
+    async fn wait_for_sync(&self, era: Era, names: &[SequenceName]) {
+        while admission::await_disk(&self.catalog(), era, names.to_vec()).await.is_err()
+            && !self.guard().is_outdated(era)
+        {
+            sleep(TICK).await;
+        }
+    }
+
+    /// Returns a catalog whose writes show that they belong to an automatic recovery.
+    pub(crate) fn catalog(&self) -> Catalog {
+        self.catalog_at(0)
+    }
+
+    /// Like [`catalog`](Self::catalog), but the writes also name the `time` of a restart.
+    fn catalog_at(&self, time: i64) -> Catalog {
+        let entropy = self.entropy.clone();
+        let automatic = Some(Tag::of_recovery(time));
+        Catalog { entropy, automatic, ..Catalog::new(&self.store) }
+    }
+
+    /// Returns the sequences that are not dropped. The others issue no IDs, and so need no skip.
+    async fn names_in_service(&self) -> Result<BTreeSet<SequenceName>, Error> {
+        let catalog = self.catalog().on_fresh_handle();
+        let (mut names, _) = catalog.store.list_watermarks(catalog.timeout).await?;
+        names.extend(inventory::created_names(&catalog).await?);
+
+        for Listed { name, row } in inventory::rows(&catalog).all().await? {
+            if row.is_ok_and(|row| row.retired) {
+                names.remove(&name);
+            } else {
+                names.insert(name);
+            }
+        }
+        Ok(names)
+    }
+
+    /// Runs `attempt` up to `ATTEMPTS` times, since another client's recovery can interfere with
+    /// it. Its argument says whether it is the last attempt.
+    ///
+    /// If all attempts fail, the outcome is a refusal. This function fails only if the store is
+    /// unavailable, or rejects the requests of a skip.
+    async fn retry_or_refuse<F: Future<Output = Result<Outcome, Error>>>(
+        &self,
+        attempt: impl Fn(bool) -> F,
+    ) -> Result<Outcome, Error> {
+        let mut attempts = 1;
+        let outcome = loop {
+            match Box::pin(attempt(attempts == ATTEMPTS)).await {
+                Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+                Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+                // This says nothing about the sequence: `lseq init` may be creating the tables.
+                Err(error @ Error::Refused { .. }) if self.method == Method::Skip => {
+                    return Err(error);
+                }
+                Err(Error::RecoveryBlocked { reason, .. }) => break Outcome::Refused(reason),
+                Err(error) => break Outcome::Refused(error.to_string()),
+                Ok(outcome) => break outcome,
+            }
+            attempts += 1;
+        };
+
+        Ok(outcome)
+    }
+
+    /// Stops a sequence that cannot skip, for all clients. Fails instead if the cluster may have
+    /// crashed again, because that may have caused the refusal, and the next skip deals with it.
+    async fn stop(&self, name: &SequenceName, losses: &Losses) -> Result<(), Error> {
+        self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
+        // An error means that no recent poll rules out such a crash, so it counts as one.
+        if !self.guard().is_current(losses.era.for_all_rows()).unwrap_or(false) {
+            return Err(disk::not_on_disk(&self.catalog()));
+        }
+        apply::stop(&self.catalog(), name).await
+    }
+
+    fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
+        match outcome {
+            Outcome::Kept { .. } | Outcome::Ignored | Outcome::Missing => {}
+            Outcome::Moved { margin: skipped } => {
+                self.queue().add_recovered(sequence, *skipped);
+                tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
+            }
+            Outcome::Refused(reason) => tracing::warn!(
+                %sequence,
+                hint = format!("run {} to review the evidence", Suggestion::Recover),
+                "the sequence is stopped, and was not recovered automatically: {reason}"
+            ),
+        }
+    }
+
+    /// Notifies the followers of a sequence that has moved (S20). One that was stopped here before
+    /// its recovery resumes even if another client has done the work.
+    async fn conclude(&self, name: &SequenceName, outcome: Outcome) {
+        let is_recovered = match outcome {
+            Outcome::Moved { .. } => true,
+            Outcome::Kept { .. } => self.queue().is_recovering(name),
+            Outcome::Ignored | Outcome::Missing if self.queue().is_stopped(name) => {
+                return self.queue().leave_to_operator(name);
+            }
+            Outcome::Ignored | Outcome::Missing => return self.queue().finish(name),
+            Outcome::Refused(_) => return self.queue().leave_to_operator(name),
+        };
+
+        if is_recovered {
+            resume_recovered(&self.store, name, self.entropy.clone()).await;
+            // Other clients resume only after a notice (S20).
+            drop(self.catalog().post(NoticeKind::Change, name).await);
+        }
+        self.queue().finish(name);
+    }
+}
+
+/// Returns why a plan must not be applied without an operator, if there is such a reason.
+pub(crate) fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
+    let mut unreadable = plan.evidence.unreadable.iter();
+    if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
+        return Err(Error::Unavailable {
+            location: catalog.store.location_arc().clone(),
+            waited: catalog.timeout,
+            source: Some(source.error.clone()),
+        });
+    }
+
+    Ok(match plan.evidence.verdict() {
+        // Only an operator knows which evidence is missing, or whether a clone was dropped.
+        Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
+        Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
+        _ => plan.blockers.first().map(ToString::to_string),
+    })
+}
+
+/// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
+pub(crate) async fn keep_dropped(catalog: &Catalog, plan: &Plan) -> Result<bool, Error> {
+    match plan.evidence.verdict() {
+        Verdict::DropLost => {
+            dropping::repeat_drop(catalog, &plan.evidence.name, dropping::Clones::Exclude).await
+        }
+        verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
+    }
+}
