@@ -8,6 +8,7 @@ pub use crate::error::missing::KnownNames;
 pub use crate::protocol::Follower;
 pub use crate::protocol::handle::{AutoRecovered, Space, StoreHandleExt, Volume, tasks_of};
 pub use crate::protocol::obstacle::SkipObstacle;
+pub use crate::protocol::pacing::MIN_IDS_TO_SKIP;
 pub use crate::recovery::ext::CatalogExt;
 pub use crate::recovery::source::ScannedColumn;
 pub use crate::runtime::clock::{monotonic, since_boot};
@@ -15,7 +16,6 @@ pub use crate::runtime::{BoxFuture, Start, TaskFailure, Tasks, boxed, concurrent
 pub use crate::sequence::{
     Call, CallQueue, MAX_BLOCK_TIME, open_per_key, open_sequence, wait_for_room,
 };
-pub use crate::skip::checkpoint::MIN_IDS_TO_SKIP;
 pub use crate::store::internal::address;
 #[cfg(feature = "__memory-store")]
 pub use crate::store::memory::MemoryStore;
@@ -41,8 +41,8 @@ pub mod admin {
         can_lose_reservations, check_declared, check_own_watermarks, is_waiting_for_disks,
         read_protection, skip_obstacles,
     };
+    pub use crate::catalog::protection::{check_admission, send_test_heartbeat};
     pub use crate::catalog::read::{inspect, inspect_key, last_known};
-    pub use crate::claim::heartbeat::{check_admission, send_test_heartbeat};
     pub use crate::claim::reconcile::{Reconciled, reconcile, unrecorded};
     pub use crate::client::background::recover_if_declared;
     pub use crate::recovery::change::{Former, change_protection, check_change};

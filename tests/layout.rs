@@ -4,17 +4,18 @@ use std::path::Path;
 use std::{fs, io};
 
 /// Layers from top to bottom. Modules in the same layer must not import each other.
-const LAYERS: [&str; 17] = [
+const LAYERS: [&str; 18] = [
     "testing",
-    "client schema",
-    "settings",
-    "connect",
+    "schema",
+    "client",
+    "skip",
     "sequence recovery",
+    "claim",
     "catalog",
     "lease",
     "protocol",
-    "handle",
     "evidence",
+    "crashes",
     "store",
     "recording",
     "history",
@@ -31,8 +32,24 @@ const REEXPORTED: [(&str, &str); 3] = [
     ("WatermarkOrigin", "evidence"),
 ];
 
-/// The only files that may add methods to a type of a lower layer, because those were released.
-const RELEASED_METHODS: [&str; 2] = ["connect/mod.rs", "protocol/protection/flush.rs"];
+/// The only file that may add methods to a type of a lower layer. It has the public constructors of
+/// `StoreHandle`, which give the handle its protections.
+const RELEASED_METHODS: &str = "client/connect.rs";
+
+/// The code that may ask which protection a store has, because it implements, chooses, changes,
+/// stores or reports one. All other code calls the trait `Protection`.
+const KNOWS_PROTECTIONS: [&str; 10] = [
+    "skip/",
+    "claim/",
+    "client/",
+    "schema/",
+    "recovery/",
+    "catalog/protection.rs",
+    "protocol/obstacle.rs",
+    "evidence/declaration.rs",
+    "evidence/undeclared.rs",
+    "evidence/journal/declaration.rs",
+];
 
 fn layer(module: &str) -> usize {
     let found = LAYERS.iter().position(|names| names.split(' ').any(|name| name == module));
@@ -146,7 +163,7 @@ fn check_methods(source: &Source, all: &[Source], problems: &mut Vec<String>) {
             let signature = body[start + keyword.len()..].split('{').next().unwrap_or_default();
             let method = format!("`{owner}::{}`", identifier(signature));
             let is_public = body[..start].trim_end_matches(" async").ends_with("pub");
-            if !is_public || !RELEASED_METHODS.contains(&path.as_str()) {
+            if !is_public || path != RELEASED_METHODS {
                 problems.push(format!("{path} defines {method} outside the type's module"));
             }
             for caller in lower.clone().filter(|it| it.calls(owner, signature)) {
@@ -156,11 +173,22 @@ fn check_methods(source: &Source, all: &[Source], problems: &mut Vec<String>) {
     }
 }
 
+fn check_protections(source: &Source, problems: &mut Vec<String>) {
+    let path = &source.path;
+    let names_one = ["Declaration::Skip", "Declaration::SKIP", "Declaration::Independent"]
+        .iter()
+        .any(|protection| source.code.contains(protection));
+    if names_one && !KNOWS_PROTECTIONS.iter().any(|allowed| path.starts_with(allowed)) {
+        problems.push(format!("{path} asks which protection applies"));
+    }
+}
+
 fn problems(sources: &[Source]) -> Vec<String> {
     let mut problems = Vec::new();
     for source in sources {
         check_imports(source, &mut problems);
         check_methods(source, sources, &mut problems);
+        check_protections(source, &mut problems);
     }
     problems
 }
@@ -174,21 +202,25 @@ fn modules_depend_only_on_lower_layers() {
 #[test]
 fn upward_dependencies_are_reported() {
     let sources = [
-        ("handle/mod.rs", "struct Handle;\nimpl Handle { fn copy() { Self::new() } }"),
-        ("handle/task.rs", "use crate::catalog::Catalog; fn run() { store.start(1) }"),
-        ("client/mod.rs", "fn run() { Handle::new().start(1) }"),
+        ("protocol/handle.rs", "struct Handle;\nimpl Handle { fn copy() { Self::new() } }"),
+        ("protocol/task.rs", "use crate::catalog::Catalog; fn run() { store.start(1) }"),
+        ("schema/mod.rs", "fn run() { Handle::new().start(1) }"),
         ("recovery/task.rs", "\nimpl<T: Send> super::Handle<T> { pub fn stop(&self) {} }"),
-        ("protocol/protection/flush.rs", "\nimpl Handle { pub async fn start(&self, n: u8) {} }"),
-        ("connect/mod.rs", "\nimpl Handle { pub fn new() {} pub(crate) fn build() {} }"),
+        (
+            "client/connect.rs",
+            "\nimpl Handle { pub fn new() {} pub async fn start(&self, n: u8) {} fn build() {} }",
+        ),
+        ("sequence/refill.rs", "fn run() { declared == Declaration::Independent }"),
     ];
     assert_eq!(
         problems(&sources.map(|(path, text)| Source::new(path, text))),
         [
-            "handle/task.rs imports from `catalog`",
+            "protocol/task.rs imports from `catalog`",
             "recovery/task.rs defines `Handle::stop` outside the type's module",
-            "handle/task.rs calls `Handle::start` from `protocol`",
-            "handle/mod.rs calls `Handle::new` from `connect`",
-            "connect/mod.rs defines `Handle::build` outside the type's module",
+            "protocol/handle.rs calls `Handle::new` from `client`",
+            "protocol/task.rs calls `Handle::start` from `client`",
+            "client/connect.rs defines `Handle::build` outside the type's module",
+            "sequence/refill.rs asks which protection applies",
         ]
     );
 }

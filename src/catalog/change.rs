@@ -4,6 +4,7 @@
 //! clients that may have earlier IDs buffered. A sequence's *position* is its row together with the
 //! *evidence*, its watermarks and journal entries. `catalog/mod.rs` defines the other terms.
 
+use super::admission::Admission;
 use super::columns::{self, NewSequence};
 use super::{
     Advance, Advanced, Catalog, MOVED, MOVING, Operation, admission, blocked, clones, dropping,
@@ -11,6 +12,7 @@ use super::{
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
+use crate::protocol::pacing::warn_that_others_wait;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
@@ -26,10 +28,10 @@ pub(super) async fn advance(
         if may_wait_for_disks(advance) { Some(admission::enter(catalog).await?) } else { None };
 
     let owned = catalog.clone();
-    let skips = admission.as_ref().is_some_and(|admission| admission.era.is_some());
+    let is_watched = admission.as_ref().is_some_and(Admission::is_watched);
     let work = |mut operation: Operation| async move {
         // If a crash left the row over a margin behind a watermark, it would prove a restore (S39).
-        operation.protocol.defers_watermarks = skips;
+        operation.protocol.defers_watermarks = is_watched;
         apply_advance(&owned, operation, advance).await
     };
     let advanced = catalog.run(name, work).await?;
@@ -117,10 +119,10 @@ async fn warn_if_others_wait(catalog: &Catalog, name: &SequenceName, row: &Row, 
         return;
     }
 
-    let guard = catalog.store.guard();
-    let on_disk = guard.read_synced(name, row).await;
-    if guard.room(name, row, on_disk).is_some_and(|room| room.is_used_up_by(ids)) {
-        guard.warn_that_others_wait(name, ids);
+    let protection = catalog.store.protection();
+    let on_disk = protection.read_synced(name, row).await;
+    if protection.room(name, row, on_disk).is_some_and(|room| room.is_used_up_by(ids)) {
+        warn_that_others_wait(protection, name, ids);
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
     match catalog.check_settings(Access::Read).await {
         // The store has only registered a watermark store (S32).
         Err(Error::Refused { .. })
-            if !store.locations().claims() && !store.has_independent_store() => {}
+            if !store.protection().has_complete_evidence() && !store.has_independent_store() => {}
         result => result?,
     }
     if standing(catalog).await? != Standing::PossibleClone {
@@ -60,7 +60,7 @@ enum Standing {
 }
 
 async fn standing(catalog: &Catalog) -> Result<Standing, Error> {
-    if !catalog.store.locations().claims() {
+    if !catalog.store.protection().has_complete_evidence() {
         return Ok(Standing::Original);
     }
     let known =

@@ -6,10 +6,9 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::{Catalog, admission};
-use crate::crashes::Extent;
+use crate::crashes::{Extent, POLL_INTERVAL, POLL_TIMEOUT};
 use crate::error::Error;
 use crate::runtime::boxed;
-use crate::skip::guard::{POLL_INTERVAL, POLL_TIMEOUT};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 
 /// Returns once the writes since `began` would survive a crash, and fails if one may have lost
@@ -36,8 +35,8 @@ pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), 
 /// Returns how long a reservation beyond the margin waits for the disks. That is zero unless the
 /// store skips ahead and its nodes sync periodically.
 pub async fn disk_wait(catalog: &Catalog) -> Result<Duration, Error> {
-    let admission = admission::enter(catalog).await?;
-    Ok(admission.era.map_or(Duration::ZERO, |_| catalog.store.guard().sync_time()))
+    admission::enter(catalog).await?;
+    Ok(catalog.store.protection().sync_time())
 }
 
 /// Logs that a change waits for the disks. `lseq` shows `wait_seconds` as a countdown.

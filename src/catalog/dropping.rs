@@ -219,7 +219,7 @@ impl Operation {
         before: Position,
         last: &Row,
     ) -> Result<Option<StopCause>, Error> {
-        if self.protocol.locations.claims() {
+        if self.protocol.protection().has_complete_evidence() {
             // Only watermarks that are read after the entry was written are final (S29).
             let after = self.protocol.position(self.deadline).await.map_err(Error::after_change)?;
             return Ok(after.evidence.verdict(Some(last)).problem(Some(last)));
@@ -278,4 +278,17 @@ impl Operation {
         }
         Ok(())
     }
+}
+
+/// Gives a row that was written as dropped its entry in the journal.
+#[boxed]
+pub(crate) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    catalog
+        .run(name, |Operation { protocol, deadline, .. }| async move {
+            match protocol.position(deadline).await?.evidence.decisions.drop() {
+                Some(_) => Ok(()),
+                None => protocol.open_entry(Kind::Drop, Uuid::nil(), deadline).await,
+            }
+        })
+        .await
 }

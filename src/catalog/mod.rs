@@ -54,7 +54,7 @@ use crate::store::{Listed, Row};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// How many listed rows are compared with their watermarks at a time.
-const CONCURRENT_READS: usize = 32;
+pub(crate) const CONCURRENT_READS: usize = 32;
 
 /// Administers the sequences and leases of a store.
 ///

@@ -60,7 +60,7 @@ pub(super) async fn check_prefix_is_free(
     for name in unusable_keys(catalog, parent).await? {
         let Operation { protocol, deadline, .. } = catalog.operation(&name).await?;
         // S31: with claims, a reconciliation restores a drop that the row has lost.
-        let is_dropped = catalog.store.locations().claims()
+        let is_dropped = catalog.store.protection().has_complete_evidence()
             && protocol.read_decisions(deadline).await?.is_dropped();
         if !is_dropped && !catalog.get(&name).await?.retired {
             return Err(Error::NotAKey { name });

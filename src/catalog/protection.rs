@@ -6,13 +6,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Catalog, inventory};
-use crate::crashes::Durability;
+use crate::crashes::{Durability, POLL_TIMEOUT};
 use crate::error::Error;
 use crate::evidence::{Declaration, Journal, WatermarkKind};
 use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::obstacle::SkipObstacle;
 use crate::runtime::{ClientRng, OsEntropy, boxed, deadline};
-use crate::skip::guard::POLL_TIMEOUT;
 use crate::store::{Listed, Nodes, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -117,11 +116,17 @@ pub async fn skip_obstacles(
 /// Returns whether this handle holds back the IDs of a sequence until a reservation or a skip is
 /// on the cluster's disks.
 pub fn is_waiting_for_disks(store: &StoreHandle, name: &SequenceName) -> bool {
-    let guard = store.guard();
-    // Without a view of the nodes, the cause of a delay is an outage.
-    let Some(losses) = guard.losses().filter(|_| guard.skips()) else { return false };
+    store.protection().is_waiting(name)
+}
 
-    let awaits_skip = losses.count > 0 && !guard.is_released(name);
-    let longest_wait = guard.sync_time() + POLL_TIMEOUT;
-    awaits_skip || guard.last_wait(name).is_some_and(|began| began.elapsed() < longest_wait)
+/// Fails if the store's tables or its protection would keep a new client from reserving.
+#[boxed]
+pub async fn check_admission(catalog: &Catalog) -> Result<(), Error> {
+    catalog.with_journal(Journal::check_admission).await
+}
+
+/// Fails unless the watermark store accepts a write, which affects no client.
+#[boxed]
+pub async fn send_test_heartbeat(catalog: &Catalog) -> Result<(), Error> {
+    catalog.with_journal(Journal::send_test_heartbeat).await
 }

@@ -1,6 +1,7 @@
 //! The requests that operations are made of. Each is retried until the catalog's timeout.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -9,11 +10,19 @@ use super::{Catalog, Operation};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Access, Entry, Journal, Kind, WatermarkKind};
 use crate::protocol::Protocol;
-use crate::runtime::{self, ClientRng, boxed, deadline};
+use crate::protocol::handle::StoreHandle;
+use crate::runtime::{self, ClientRng, Entropy, Tag, boxed, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
 impl Catalog {
+    /// Returns a catalog whose writes show that no operator has made them, and name the `time` of
+    /// the restart that has caused them.
+    pub(crate) fn automatic(store: &StoreHandle, entropy: &Arc<dyn Entropy>, time: i64) -> Self {
+        let automatic = Some(Tag::of_recovery(time));
+        Self { entropy: entropy.clone(), automatic, ..Self::new(store) }
+    }
+
     #[boxed]
     pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
         let deadline = deadline(self.timeout)?;

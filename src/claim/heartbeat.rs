@@ -3,7 +3,7 @@
 //!
 //! A *heartbeat* is a journal entry that a client regularly writes to both databases, and expects
 //! to find again. A *comparison* gives each database what only the other has. Clients agree on who
-//! runs it through one further entry (see `standing.rs`).
+//! runs it through one further entry (see `comparisons/standing.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +12,9 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::comparisons::Comparisons;
-use crate::catalog::Catalog;
-use crate::error::Error;
 use crate::evidence::{Access, Entry, Heartbeat, Journal};
 use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
-use crate::runtime::{self, ClientRng, Entropy, boxed};
-use crate::skip::guard::Method;
+use crate::runtime::{ClientRng, Entropy};
 use crate::store::StoreError;
 use crate::values::SequenceName;
 
@@ -53,30 +50,22 @@ impl<'a> Monitor<'a> {
         Self { store, comparisons, client, number, previous: None, repairs: 0 }
     }
 
-    /// Sends a heartbeat, and makes its result the handle's health.
-    #[boxed]
-    pub(crate) async fn beat(&mut self) {
-        // After a failure, allow for a database that is only slow.
-        let timeout = if self.store.outage().is_some() { runtime::TIMEOUT } else { TIMEOUT };
-        let began = Instant::now();
-        let result = self.send(began + timeout).await;
-        self.store.set_health(began, result);
+    /// Notes that a heartbeat was left out, so that the next one counts as a possible loss.
+    pub(crate) fn interrupt(&mut self) {
+        self.previous = None;
     }
 
-    /// Checks this client's settings against the store's declaration. With a declared watermark
-    /// store, also writes a heartbeat to both databases, and requests a comparison of the two if
-    /// either may have lost writes.
-    async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
+    /// Writes a heartbeat to both databases, and requests a comparison of the two if either may
+    /// have lost writes. Does nothing further if the store turns out to have another protection.
+    pub(crate) async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
         // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
         let previous = self.previous.take();
         let store = self.store;
         let journal = store.locations().journal(deadline);
 
-        let claims = || store.guard().due_method() == Some(Method::Claims);
-        // This reads the declaration, so `claims` may change. It also writes the declaration back
-        // to a store that has lost it.
-        journal.check_settings(if claims() { Access::Reserve } else { Access::Read }).await?;
-        if !claims() {
+        // This also writes the declaration back to a store that has lost it.
+        journal.check_settings(Access::Reserve).await?;
+        if !store.locations().claims() {
             return Ok(());
         }
 
@@ -140,16 +129,4 @@ async fn exchange(
         None => journal.read_comparison().await?,
     };
     Ok(Exchange { heartbeat: sent.heartbeat, is_intact: sent.is_intact, entry })
-}
-
-/// Fails if the store's tables or its protection would keep a new client from reserving.
-#[boxed]
-pub async fn check_admission(catalog: &Catalog) -> Result<(), Error> {
-    catalog.with_journal(Journal::check_admission).await
-}
-
-/// Fails unless the watermark store accepts a write, which affects no client.
-#[boxed]
-pub async fn send_test_heartbeat(catalog: &Catalog) -> Result<(), Error> {
-    catalog.with_journal(Journal::send_test_heartbeat).await
 }

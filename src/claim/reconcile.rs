@@ -3,7 +3,7 @@
 //!
 //! A row that is behind its watermark is *repaired*: it moves up to the watermark. A row that is
 //! ahead is *unrecorded*, and its watermark is raised. A *claim* is the write with which a client
-//! records its own reservation in the watermark store. `recovery/mod.rs` defines the other terms.
+//! records its own reservation in the watermark store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex};
 use tokio::time::{Instant, sleep};
 
 use super::heartbeat;
+use super::repair::{IfDropped, repair};
 use super::request::CLAIM_WAIT;
 use crate::catalog::{Catalog, Operation, clones, dropping, inventory, moves};
 use crate::error::Error;
 use crate::evidence::{Access, KeySource, KeyWatermark, Verdict, WatermarkKind};
 use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::{Parent, Position, Protocol};
-use crate::recovery::dropped;
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{boxed, deadline, lock};
 use crate::store::pages::Pages;
@@ -356,11 +356,11 @@ impl Reconciliation {
             && moves::read_move(catalog, name, &decisions).await?.is_none()
         {
             // Earlier releases dropped sequences without an entry.
-            dropped::add_entry(catalog, name).await?;
+            dropping::add_entry(catalog, name).await?;
         }
 
         let deadline = deadline(catalog.timeout)?;
-        let repaired = protocol.repair_even_if_dropped(deadline).await?;
+        let repaired = repair(protocol, IfDropped::Repair, deadline).await?;
         // No reservation raises the watermarks of a dropped sequence. Unless it was moved, give it
         // one for the current tables. After a restore into new tables, that watermark shows that a
         // revival which was recorded here does not come from a clone (S27).
@@ -514,7 +514,7 @@ impl Reconciliation {
         if let Some(Ok(key)) = seen.name.key_of(protocol.name()).map(Key::new)
             && protocol.may_have_lost(seen, deadline).await
         {
-            Protocol::for_key(parent, &key)?.repair_even_if_dropped(deadline).await?;
+            repair(&Protocol::for_key(parent, &key)?, IfDropped::Repair, deadline).await?;
         }
         Ok(())
     }

@@ -16,27 +16,15 @@ use tokio::time::Instant;
 
 use crate::evidence::journal::{Entry, Kind};
 use crate::evidence::location::Location;
-use crate::evidence::registration::wrong_store;
-use crate::evidence::{
-    Decisions, Instances, Locations, WatermarkKind, WatermarkReport, WatermarkState,
-};
+use crate::evidence::{Decisions, Instances, Locations, WatermarkKind, WatermarkState};
+use crate::protocol::protection::Ownership;
 use crate::runtime::boxed;
 use crate::store::watermark::Claim;
-use crate::store::{DurableWatermark, Row, StoreError, StoreIdentity, Upkeep};
+use crate::store::{DurableWatermark, Row, StoreError, StoreIdentity};
 use crate::values::SequenceName;
 
 /// How long others wait for the claim of a confirmed write. Overtaking it would leave a gap.
-pub(crate) const CLAIM_WAIT: Duration = Duration::from_secs(2);
-
-/// Whether a client may issue a range that it has won in the row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[must_use]
-pub(crate) enum Ownership {
-    /// No other client can issue these IDs.
-    Owned,
-    /// That is not certain, so this client never issues them.
-    Burned,
-}
+pub(super) const CLAIM_WAIT: Duration = Duration::from_secs(2);
 
 /// What one of the reads after a claim looks for.
 #[derive(Clone, Copy)]
@@ -140,117 +128,53 @@ impl Findings {
     }
 }
 
-impl Locations {
-    /// Claims the IDs after `old` and up to `new`: moves the watermark in the watermark store to
-    /// `new`, on condition that it has not passed `old`.
-    ///
-    /// `decisions` are the journal's entries, such as drops, as they were known before the attempt.
-    /// A key also needs its `parent_row`.
-    #[boxed]
-    pub(crate) async fn claim(
-        &self,
-        state: &WatermarkState,
-        old: &Row,
-        new: &Row,
-        parent_row: Option<Row>,
-        decisions: &Decisions,
-        deadline: Instant,
-    ) -> Result<Ownership, StoreError> {
-        let (identity, instances) = &self.instances_of(state, deadline).await?;
-        let location = self.prepare(state, parent_row, deadline).await?;
-        let parent = state.parent_name();
+/// Claims the IDs after `old` and up to `new`: moves the watermark in the watermark store to
+/// `new`, on condition that it has not passed `old`.
+///
+/// `decisions` are the journal's entries, such as drops, as they were known before the attempt.
+/// A key also needs its `parent_row`.
+#[boxed]
+pub(super) async fn claim(
+    locations: &Locations,
+    state: &WatermarkState,
+    old: &Row,
+    new: &Row,
+    parent_row: Option<Row>,
+    decisions: &Decisions,
+    deadline: Instant,
+) -> Result<Ownership, StoreError> {
+    let (identity, instances) = &locations.instances_of(state, deadline).await?;
+    let location = locations.prepare(state, parent_row, deadline).await?;
+    let parent = state.parent_name();
 
-        let Reads { requests, subjects } = Reads::plan(location, state, identity, instances);
-        let claim = Claim {
-            scope: &location.scope(identity, parent),
-            name: &state.name,
-            from: DurableWatermark::new(*old, identity.instance).position(),
-            watermark: DurableWatermark::new(*new, identity.instance),
-            reads: requests,
-        };
-        let found = match location.claim(&claim, deadline).await? {
-            Some(responses) if responses.len() == subjects.len() => {
-                Findings::new(&subjects, responses)
-            }
-            // The condition has failed, or the response is incomplete.
-            _ => return Ok(Ownership::Burned),
-        };
+    let Reads { requests, subjects } = Reads::plan(location, state, identity, instances);
+    let claim = Claim {
+        scope: &location.scope(identity, parent),
+        name: &state.name,
+        from: DurableWatermark::new(*old, identity.instance).position(),
+        watermark: DurableWatermark::new(*new, identity.instance),
+        reads: requests,
+    };
+    let found = match location.claim(&claim, deadline).await? {
+        Some(responses) if responses.len() == subjects.len() => Findings::new(&subjects, responses),
+        // The condition has failed, or the response is incomplete.
+        _ => return Ok(Ownership::Burned),
+    };
 
-        // The claim is committed, but its condition has tested only one *lineage*: this identity of
-        // the sequence in these tables. The reads after the commit show whether a client of a
-        // recreated sequence or of other tables may have the same IDs, or whether the sequence was
-        // dropped or stopped meanwhile.
-        let rivals = if parent.is_some() { &found.key_elsewhere } else { &found.sequence };
-        let is_taken_in_other_lineage = rivals
-            .iter()
-            .any(|rival| rival.lineage() != claim.watermark.lineage() && rival.is_beyond(old));
-        if is_taken_in_other_lineage
-            || found.has_new_decision(decisions)
-            || found.has_new_instance(instances)
-            || found.lacks_own_instance(instances)
-        {
-            return Ok(Ownership::Burned);
-        }
-        Ok(Ownership::Owned)
+    // The claim is committed, but its condition has tested only one *lineage*: this identity of
+    // the sequence in these tables. The reads after the commit show whether a client of a
+    // recreated sequence or of other tables may have the same IDs, or whether the sequence was
+    // dropped or stopped meanwhile.
+    let rivals = if parent.is_some() { &found.key_elsewhere } else { &found.sequence };
+    let is_taken_in_other_lineage = rivals
+        .iter()
+        .any(|rival| rival.lineage() != claim.watermark.lineage() && rival.is_beyond(old));
+    if is_taken_in_other_lineage
+        || found.has_new_decision(decisions)
+        || found.has_new_instance(instances)
+        || found.lacks_own_instance(instances)
+    {
+        return Ok(Ownership::Burned);
     }
-
-    /// Returns whether the client that wrote `row` may be about to claim it.
-    pub(crate) fn awaits_claim(&self, report: &WatermarkReport, row: &Row) -> bool {
-        if !self.claims() || row.timestamp.node.is_nil() {
-            return false;
-        }
-
-        // Any watermark shows that the claim is over, except one that is written with the row.
-        let is_written_with_row =
-            self.own().is_some_and(|own| own.upkeep() == Upkeep::Transactional);
-        let is_over = report
-            .applicable(Some(row))
-            .filter(|found| !is_written_with_row || found.origin.kind != WatermarkKind::Store)
-            .any(|found| found.watermark.has_reached(row));
-        !is_over
-    }
-
-    /// Returns whether the watermark store knows `name` as a sequence, rather than as a key.
-    #[boxed]
-    pub(crate) async fn has_sequence(
-        &self,
-        name: &SequenceName,
-        deadline: Instant,
-    ) -> Result<bool, StoreError> {
-        // A client that lacks the watermark store is refused by the check of its settings.
-        let Some(location) = self.independent() else { return Ok(false) };
-        let scope = location.scope(&self.identity(deadline).await?, None);
-        Ok(location.read(&scope, name, deadline).await?.iter().any(|found| !found.row.is_key()))
-    }
-
-    /// Raises only the watermark store to `row`.
-    #[boxed]
-    pub(crate) async fn raise_independent(
-        &self,
-        state: &WatermarkState,
-        row: &Row,
-        parent_row: Option<Row>,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        let identity = self.identity_of(state, deadline).await?;
-        let location = self.prepare(state, parent_row, deadline).await?;
-        let scope = location.scope(&identity, state.parent_name());
-        location
-            .raise(&scope, &state.name, DurableWatermark::new(*row, identity.instance), deadline)
-            .await
-    }
-
-    /// Returns the watermark store, once it has the watermark through which a key is found.
-    pub(crate) async fn prepare(
-        &self,
-        state: &WatermarkState,
-        parent_row: Option<Row>,
-        deadline: Instant,
-    ) -> Result<&Location, StoreError> {
-        if let Some(parent) = &state.parent {
-            let identity = self.identity_of(state, deadline).await?;
-            self.raise_parent(&identity, parent, parent_row, deadline).await?;
-        }
-        self.independent().ok_or_else(wrong_store)
-    }
+    Ok(Ownership::Owned)
 }

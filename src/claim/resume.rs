@@ -1,74 +1,101 @@
-//! Moves a sequence and its keys up to the watermark store's watermarks (S30).
+//! Repairs the sequences that have stopped on a running client, and lets them continue (S30).
 //!
-//! Those watermarks are the *evidence*. It is *complete* if it shows every reservation, so that no
-//! *margin* of additional IDs has to be left out. `recovery/mod.rs` defines the other terms.
+//! A reservation normally repairs its row itself. A sequence stops instead if the client did not
+//! yet know of the watermark store, or if the repair was impossible at the time. A stop is permanent
+//! on the client's handle (S5), so the repair runs on a new one.
 
-use crate::catalog::Catalog;
-use crate::error::Error;
-use crate::evidence::Verdict;
-use crate::recovery::run::Proposal;
-use crate::recovery::{Action, Plan, RecoveryOptions, apply};
-use crate::skip::worker::{Outcome, keep_dropped, objection};
+use std::time::Duration;
+
+use tokio::time::sleep;
+use uuid::Uuid;
+
+use super::repair::{IfDropped, repair};
+use crate::catalog::{Catalog, Operation, dropping};
+use crate::error::{Error, Suggestion};
+use crate::evidence::{Kind, Verdict};
+use crate::protocol::resume_recovered;
+use crate::runtime::concurrent::try_join_limited;
+use crate::store::NoticeKind;
 use crate::values::SequenceName;
 
-/// Moves a sequence and its keys up to their evidence without a margin, as `lseq recover --execute`
-/// does if the evidence is complete.
-///
-/// If it may be incomplete, this fails so that the caller tries again. The last attempt instead
-/// leaves the sequence stopped for an operator.
-pub(crate) async fn recover(
-    catalog: &Catalog,
-    name: &SequenceName,
-    is_last_attempt: bool,
-) -> Result<Outcome, Error> {
-    let catalog = catalog.on_fresh_handle();
-    let options = RecoveryOptions::default().complete(true);
-    // There is no operator to supply data or to see progress, so the input is `()`.
-    let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
-    let plan = proposal.plan();
+/// The pause between two looks at the stopped sequences.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The pause after a database has failed.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How many sequences are examined at a time.
+const CONCURRENCY: usize = 8;
 
-    // Leave the sequence alone if it was dropped or belongs to another store.
-    if keep_dropped(&catalog, plan).await? || plan.action == Action::Skip {
-        return Ok(Outcome::Ignored);
-    }
-
-    if let Some(reason) = objection(&catalog, plan)? {
-        // An obstacle to a recovery is no reason to stop a sequence that needs none.
-        let is_healthy = plan.evidence.verdict() == Verdict::Continue && !plan.is_behind();
-        if is_healthy {
-            return Ok(Outcome::Ignored);
-        }
-        return leave_to_operator(&catalog, plan, reason).await;
-    }
-
-    if plan.action == Action::Keep {
-        // This method never skips, so there is no skip that has yet to reach the disk.
-        return Ok(Outcome::Kept { is_synced: true });
-    }
-
-    if plan.evidence.may_be_incomplete() {
-        let reason = "the watermark store lacks some of its reservations";
-        if is_last_attempt {
-            return leave_to_operator(&catalog, plan, reason.to_owned()).await;
-        }
-        // An error makes the caller try again, by which time a late watermark may have arrived.
-        return Err(plan.blocked(reason));
-    }
-
-    proposal.apply(&catalog, &()).await?;
-    Ok(Outcome::Moved { margin: 0 })
+enum Outcome {
+    /// The row is past every issued ID, whichever client has moved it.
+    Repaired,
+    Dropped,
+    NeedsOperator,
 }
 
-/// Gives up on a sequence, and stops it unless clients refuse it already.
-async fn leave_to_operator(
-    catalog: &Catalog,
-    plan: &Plan,
-    reason: String,
-) -> Result<Outcome, Error> {
-    // Clients see neither the reservation records nor the watermarks of every key, so they may
-    // not notice the loss that the plan has found.
-    if plan.evidence.verdict() == Verdict::Continue {
-        apply::stop(catalog, &plan.evidence.name).await?;
+/// Examines each sequence that stops on the catalog's handle, until the future is dropped.
+pub(super) async fn run(catalog: &Catalog) {
+    loop {
+        let stopped = catalog.store.recoveries().due().into_iter();
+        let examined = stopped.map(|name| async move { examine(catalog, &name).await });
+        if let Err(error) = try_join_limited(CONCURRENCY, examined).await {
+            tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+            sleep(RETRY_DELAY).await;
+        }
+        sleep(INTERVAL).await;
     }
-    Ok(Outcome::Refused(reason))
+}
+
+/// Resumes a sequence, or leaves it to an operator. Fails only if a database is unavailable.
+async fn examine(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    let queue = catalog.store.recoveries();
+    let fresh = catalog.on_fresh_handle();
+
+    match repair_or_stop(&fresh, name).await {
+        Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+        Ok(Outcome::Repaired) => {
+            let has_moved = !fresh.store.recoveries().recovered().is_empty();
+            if has_moved {
+                queue.add_recovered(name, 0);
+            }
+            if has_moved || queue.is_recovering(name) {
+                resume_recovered(&catalog.store, name, catalog.entropy.clone()).await;
+                // Other clients resume only after a notice (S20).
+                drop(catalog.post(NoticeKind::Change, name).await);
+            }
+            queue.finish(name);
+        }
+        Ok(Outcome::Dropped) => queue.leave_to_operator(name),
+        Ok(Outcome::NeedsOperator) | Err(_) => {
+            tracing::warn!(
+                sequence = %name,
+                hint = format!("run {} to review the evidence", Suggestion::Recover),
+                "the sequence is stopped, and was not recovered automatically"
+            );
+            queue.leave_to_operator(name);
+        }
+    }
+    Ok(())
+}
+
+/// Repairs a sequence. If that is impossible, makes sure that all clients refuse it.
+async fn repair_or_stop(catalog: &Catalog, name: &SequenceName) -> Result<Outcome, Error> {
+    let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
+    if repair(&protocol, IfDropped::Leave, deadline).await?.is_some() {
+        return Ok(Outcome::Repaired);
+    }
+
+    let position = protocol.position(deadline).await?;
+    match position.evidence.verdict(position.row.as_ref()) {
+        Verdict::Dropped(_) => return Ok(Outcome::Dropped),
+        Verdict::DropLost
+            if dropping::repeat_drop(catalog, name, dropping::Clones::Exclude).await? =>
+        {
+            return Ok(Outcome::Dropped);
+        }
+        // Other clients would not notice the loss that this one has found. The tag is nil because
+        // the entry belongs to no operator's recovery.
+        Verdict::Continue => protocol.open_entry(Kind::Margin, Uuid::nil(), deadline).await?,
+        _ => {}
+    }
+    Ok(Outcome::NeedsOperator)
 }

@@ -1,89 +1,139 @@
-//! Runs the recovery that a store's declaration asks for (S32).
+//! Chooses the protection that a store declares, and runs its background work (S32).
 
 use std::future::pending;
 use std::sync::Arc;
 
-use futures_util::future::{join, select};
+use futures_util::future::select;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::claim::comparisons::Comparisons;
 use crate::claim::heartbeat::{self, Monitor};
+use crate::claim::{Claiming, Comparisons};
+use crate::evidence::{Access, Declaration, Locations};
 use crate::protocol::Follower;
 use crate::protocol::handle::StoreHandle;
-use crate::runtime::{Entropy, Start, lock};
-use crate::skip::guard::Method;
-use crate::skip::worker::Automatic;
+use crate::protocol::protection::{Protection, Protections, Unprotected};
+use crate::runtime::{self, BoxFuture, Clock, Entropy, boxed};
+use crate::skip::SkipAhead;
 
-/// Also recovers the handle's sequences, for as long as the store declares a protection and the
-/// follower exists. Call this before opening sequences.
+/// The protections of a handle for sequences.
+pub(super) struct Declared {
+    skip: SkipAhead,
+    has_nodes: bool,
+}
+
+/// The background work that a handle owes to its store, besides heartbeats.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Work {
+    None,
+    Skipping,
+    Claiming,
+}
+
+impl Declared {
+    pub(super) fn boxed(
+        locations: &Arc<Locations>,
+        clock: &Arc<dyn Clock>,
+    ) -> Box<dyn Protections> {
+        let skip = SkipAhead::new(locations.clone(), clock.clone());
+        Box::new(Self { skip, has_nodes: locations.has_nodes() })
+    }
+
+    /// Runs the work of each declaration in turn, and sends heartbeats throughout.
+    async fn work(&self, store: StoreHandle, entropy: Arc<dyn Entropy>) {
+        let store = &store;
+        let comparisons = &Comparisons::default();
+        let monitor = &Mutex::new(Monitor::new(store, entropy.clone(), comparisons));
+        let beat = || {
+            store.tasks().supervise("heartbeat", move |_| async move {
+                beat(store, &mut *monitor.lock().await).await;
+            })
+        };
+
+        // A heartbeat also reads the store's declaration.
+        beat().await;
+
+        loop {
+            let work = Work::due(store);
+            store.recoveries().set_enabled(work != Work::None);
+
+            let protect = async {
+                match work {
+                    Work::None => pending().await,
+                    Work::Skipping => self.skip.run(store, &entropy).await,
+                    Work::Claiming => Claiming::run(store, &entropy, comparisons).await,
+                }
+            };
+            let beat_until_work_changes = async {
+                while Work::due(store) == work {
+                    sleep(heartbeat::INTERVAL).await;
+                    // With claims, heartbeats detect losses (S31). Otherwise they only read the
+                    // declaration, which a reservation does itself if necessary (S32).
+                    if work == Work::Claiming || !store.are_heartbeats_paused() {
+                        beat().await;
+                    }
+                }
+            };
+            select(Box::pin(protect), Box::pin(beat_until_work_changes)).await;
+        }
+    }
+}
+
+impl Protections for Declared {
+    fn get(&self, declaration: Declaration) -> &dyn Protection {
+        match declaration {
+            Declaration::Independent => &Claiming,
+            Declaration::Skip { .. } if self.has_nodes => &self.skip,
+            Declaration::Skip { .. } | Declaration::Off => &Unprotected,
+        }
+    }
+
+    fn renew(&self, locations: &Arc<Locations>, clock: &Arc<dyn Clock>) -> Box<dyn Protections> {
+        Self::boxed(locations, clock)
+    }
+
+    fn run(&self, store: StoreHandle, entropy: Arc<dyn Entropy>) -> BoxFuture<'_, ()> {
+        Box::pin(self.work(store, entropy))
+    }
+}
+
+impl Work {
+    /// Every client must skip ahead, whereas a short command leaves comparisons to the others.
+    fn due(store: &StoreHandle) -> Self {
+        let locations = store.locations();
+        match locations.declaration() {
+            Declaration::Independent if store.has_follower() => Self::Claiming,
+            Declaration::Skip { .. } if locations.has_nodes() => Self::Skipping,
+            _ => Self::None,
+        }
+    }
+}
+
+/// Checks that a reservation would succeed, and makes the result the handle's health.
+#[boxed]
+async fn beat(store: &StoreHandle, monitor: &mut Monitor<'_>) {
+    // After a failure, allow for a database that is only slow.
+    let timeout = if store.outage().is_some() { runtime::TIMEOUT } else { heartbeat::TIMEOUT };
+    let began = Instant::now();
+    let deadline = began + timeout;
+
+    let check = async {
+        if Work::due(store) != Work::Claiming {
+            monitor.interrupt();
+            store.locations().journal(deadline).check_settings(Access::Read).await?;
+        }
+        // That check may have found a new declaration.
+        if Work::due(store) == Work::Claiming { monitor.send(deadline).await } else { Ok(()) }
+    };
+    store.set_health(began, check.await);
+}
+
+/// Also takes part in the store's protection, for as long as the follower exists. Call this before
+/// opening sequences.
 pub fn recover_if_declared(mut follower: Follower) -> Follower {
     let store = &follower.store;
-    follower.recovery = Some(store.guard().add_follower());
-    store.recoveries().set_enabled(store.guard().due_method().is_some());
-    store.start_recovery(&follower.entropy);
+    follower.recovery = Some(store.add_follower());
+    store.recoveries().set_enabled(Work::due(store) != Work::None);
+    store.start_background_work(&follower.entropy);
     follower
-}
-
-/// Runs a handle's background work until the future is dropped: it sends heartbeats, looks for
-/// possible losses and recovers the sequences.
-///
-/// Each of these parts is restarted by itself after a panic. Starting over as a whole would forget
-/// the possible losses that have yet to be dealt with.
-pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
-    let comparisons = &Comparisons::default();
-    let monitor = &Mutex::new(Monitor::new(&store, entropy.clone(), comparisons));
-    let beat = || {
-        store.tasks().supervise("heartbeat", move |_| async move {
-            monitor.lock().await.beat().await;
-        })
-    };
-
-    // A heartbeat also reads the store's declaration, which determines the method of recovery.
-    beat().await;
-
-    // Each iteration lasts until the method changes. Without a method, only the heartbeats run.
-    loop {
-        let method = store.guard().due_method();
-        store.guard().reset(method);
-        store.recoveries().set_enabled(method.is_some());
-
-        let protect = async {
-            let Some(method) = method else { return pending().await };
-            let recovery = Automatic::new(store.clone(), entropy.clone(), method);
-            let work = store.tasks().supervise("recovery", |start| recovery.start_work(start));
-            join(recovery.find_losses(comparisons), work).await;
-        };
-        let beat_until_method_changes = async {
-            while store.guard().due_method() == method {
-                sleep(heartbeat::INTERVAL).await;
-                // With claims, heartbeats detect losses (S31). Otherwise they only read the
-                // declaration, which a reservation does itself if necessary (S32).
-                if method == Some(Method::Claims) || !store.are_heartbeats_paused() {
-                    beat().await;
-                }
-            }
-        };
-        select(Box::pin(protect), Box::pin(beat_until_method_changes)).await;
-    }
-}
-
-impl Automatic {
-    async fn find_losses(&self, comparisons: &Comparisons) {
-        let tasks = self.store.tasks();
-        if self.method == Method::Claims {
-            let catalog = self.catalog();
-            tasks.supervise("comparison", |start| comparisons.run(&catalog, start)).await;
-        } else {
-            tasks.supervise("node watcher", |_| self.guard().watch()).await;
-        }
-    }
-
-    async fn start_work(&self, start: Start) {
-        if start == Start::AfterPanic {
-            // The interrupted recoveries are no longer active.
-            lock(&self.active).clear();
-        }
-        self.work().await;
-    }
 }

@@ -1,6 +1,4 @@
 //! Creates store handles, from a store or from its URL. Register the scheme of a new store here.
-//!
-//! This module lies above `recovery`, so that it can give each handle its automatic recovery.
 
 use std::fmt;
 use std::future::{Future, IntoFuture};
@@ -9,10 +7,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::background::Declared;
 use crate::error::{Error, invalid};
 use crate::evidence::WatermarkOptions;
-use crate::protocol::handle::{IdColumns, Recover, StoreHandle};
-use crate::runtime::{self, OsClock, TIMEOUT, deadline};
+use crate::protocol::handle::{IdColumns, StoreHandle};
+use crate::runtime::{Clock, OsClock, TIMEOUT, deadline};
 use crate::store::Store;
 
 /// A connection builder, returned by [`connect_store`].
@@ -26,8 +25,6 @@ pub struct Connect {
     create: bool,
 }
 
-const RECOVER: Recover = |store, entropy| Box::pin(super::background::run(store, entropy));
-
 impl StoreHandle {
     /// Wraps a store. Sends no request.
     ///
@@ -38,26 +35,20 @@ impl StoreHandle {
 
     /// Wraps a shared store. Sends no request.
     pub fn from_arc(store: Arc<dyn Store>) -> Self {
-        Self::build(
-            store,
-            Arc::new(OsClock),
-            WatermarkOptions::default(),
-            IdColumns::default(),
-            RECOVER,
-        )
+        with_protections(store, Arc::new(OsClock))
     }
 
     /// Wraps a store and times its leases with `clock` instead of the system clock.
     #[cfg(feature = "__simulation")]
-    pub fn with_clock(store: impl Store, clock: Arc<dyn runtime::Clock>) -> Self {
-        Self::build(
-            Arc::new(store),
-            clock,
-            WatermarkOptions::default(),
-            IdColumns::default(),
-            RECOVER,
-        )
+    pub fn with_clock(store: impl Store, clock: Arc<dyn Clock>) -> Self {
+        with_protections(Arc::new(store), clock)
     }
+}
+
+/// Creates a handle that follows whichever protection its store declares.
+fn with_protections(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> StoreHandle {
+    let options = WatermarkOptions::default();
+    StoreHandle::build(store, clock, options, IdColumns::default(), Declared::boxed)
 }
 
 /// Returns a builder that connects to the store at `url` when awaited. It reads no settings, so the

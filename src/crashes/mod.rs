@@ -10,6 +10,16 @@ pub(crate) mod losses;
 pub(crate) mod restarts;
 mod silent;
 
+use std::time::Duration;
+
 pub(crate) use self::durability::Durability;
 pub(crate) use self::groups::Extent;
-pub(crate) use self::losses::{Era, Losses};
+pub(crate) use self::losses::{Era, Losses, LostRows};
+pub(crate) use self::restarts::{Finding, Restarts};
+
+/// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
+pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
+/// The shortest pause between two polls.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A request gets half of this, so a hung node does not make the view of the others too old.
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);

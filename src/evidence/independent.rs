@@ -1,23 +1,39 @@
-//! The requests with which a reconciliation compares rows with the watermark store (S31).
+//! The requests that go to the watermark store alone, such as those of a reconciliation (S31).
 //!
-//! A *reconciliation* gives each of the two databases what only the other has. Watermarks are kept
-//! under a name, their *scope*, which for keys also depends on the *instance*: the set of tables
-//! that the store had at the time. `evidence/mod.rs` defines the other terms.
+//! Watermarks are kept under a name, their *scope*, which for keys also depends on the *instance*:
+//! the set of tables that the store had at the time. `mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 
+use super::location::Location;
 use super::registration::wrong_store;
-use super::{Locations, WatermarkKind, WatermarkState};
+use super::{Locations, WatermarkKind, WatermarkReport, WatermarkState};
 use crate::runtime::boxed;
-use crate::store::{DurableWatermark, Row, StoreError};
+use crate::store::{DurableWatermark, Row, StoreError, Upkeep};
 use crate::values::SequenceName;
 
 impl Locations {
     /// Returns how many rows one request to the watermark store may cover.
     pub(crate) fn batch_size(&self) -> usize {
         self.independent().map_or(1, |location| location.store.batch_size().max(1))
+    }
+
+    /// Returns whether the client that wrote `row` may be about to claim it.
+    pub(crate) fn awaits_claim(&self, report: &WatermarkReport, row: &Row) -> bool {
+        if !self.claims() || row.timestamp.node.is_nil() {
+            return false;
+        }
+
+        // Any watermark shows that the claim is over, except one that is written with the row.
+        let is_written_with_row =
+            self.own().is_some_and(|own| own.upkeep() == Upkeep::Transactional);
+        let is_over = report
+            .applicable(Some(row))
+            .filter(|found| !is_written_with_row || found.origin.kind != WatermarkKind::Store)
+            .any(|found| found.watermark.has_reached(row));
+        !is_over
     }
 
     /// Returns the sequences that have a watermark in a readable directory of this host.
@@ -94,5 +110,49 @@ impl Locations {
         let watermark = |row: &Row| DurableWatermark::new(*row, identity.instance);
         let watermarks: Vec<_> = rows.iter().map(|(name, row)| (name, watermark(row))).collect();
         location.raise_many(&scope, &watermarks, deadline).await
+    }
+
+    /// Returns whether the watermark store knows `name` as a sequence, rather than as a key.
+    #[boxed]
+    pub(crate) async fn has_sequence(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<bool, StoreError> {
+        // A client that lacks the watermark store is refused by the check of its settings.
+        let Some(location) = self.independent() else { return Ok(false) };
+        let scope = location.scope(&self.identity(deadline).await?, None);
+        Ok(location.read(&scope, name, deadline).await?.iter().any(|found| !found.row.is_key()))
+    }
+
+    /// Raises only the watermark store to `row`.
+    #[boxed]
+    pub(crate) async fn raise_independent(
+        &self,
+        state: &WatermarkState,
+        row: &Row,
+        parent_row: Option<Row>,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let identity = self.identity_of(state, deadline).await?;
+        let location = self.prepare(state, parent_row, deadline).await?;
+        let scope = location.scope(&identity, state.parent_name());
+        location
+            .raise(&scope, &state.name, DurableWatermark::new(*row, identity.instance), deadline)
+            .await
+    }
+
+    /// Returns the watermark store, once it has the watermark through which a key is found.
+    pub(crate) async fn prepare(
+        &self,
+        state: &WatermarkState,
+        parent_row: Option<Row>,
+        deadline: Instant,
+    ) -> Result<&Location, StoreError> {
+        if let Some(parent) = &state.parent {
+            let identity = self.identity_of(state, deadline).await?;
+            self.raise_parent(&identity, parent, parent_row, deadline).await?;
+        }
+        self.independent().ok_or_else(wrong_store)
     }
 }

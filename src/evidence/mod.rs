@@ -1,9 +1,9 @@
 //! Everything outside a row that shows what happened to a sequence.
 //!
 //! `locations.rs` reads and raises the watermarks (S17, S18), and `journal/` keeps drops, moves and
-//! other decisions beside them (S27). `verdict.rs` compares a row with both, and `repair.rs` plans
-//! its repair (S30). `guard.rs` knows whether the cluster may have lost writes that neither shows
-//! (S24).
+//! other decisions beside them (S27). `verdict.rs` compares a row with both, and `goal.rs` derives
+//! the row that they call for (S30). Nothing here acts by itself: `protocol/checks/` and the
+//! protections in `skip/` and `claim/` decide what follows from the evidence.
 //!
 //! These terms recur:
 //!

@@ -3,9 +3,9 @@
 use futures_util::future::try_join;
 use tokio::time::Instant;
 
+use super::journal::Checkpoint;
 use super::{Kind, Locations, WatermarkKind};
 use crate::runtime::boxed;
-use crate::skip::checkpoint::entry_name;
 use crate::store::watermark::OWN_SCOPE;
 use crate::store::{Row, StoreError};
 use crate::values::SequenceName;
@@ -24,7 +24,7 @@ impl Locations {
         let entries = async {
             self.read_entry_from_all(Kind::Drop, name, deadline).await?;
             self.read_entry_from_all(Kind::Margin, name, deadline).await?;
-            self.read_entry_from_all(Kind::Checkpoint, &entry_name(name, row), deadline).await
+            self.read_entry_from_all(Kind::Checkpoint, &Checkpoint::name(name, row), deadline).await
         };
         try_join(watermarks, entries).await.map(drop)
     }

@@ -13,13 +13,13 @@ use std::time::Duration;
 use futures_util::future::{join, select};
 use tokio::time::{Instant, sleep};
 
-use super::checks::Protection;
+use super::checks::Move;
 use super::contention::is_congestion;
 use super::handle::WriteOrder;
 use super::pending::Pending;
+use super::protection::Ownership;
 use super::turn::Turn;
 use super::{Protocol, Retry, hinted};
-use crate::claim::request::Ownership;
 use crate::error::Error;
 use crate::runtime::{Tag, boxed};
 use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
@@ -192,13 +192,13 @@ impl Protocol {
     /// Runs the steps that the `protection` adds after a confirmed write. They may burn the range.
     pub(super) async fn protect(
         &self,
-        protection: &Protection<'_>,
+        steps: &Move<'_>,
         old: &Row,
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
         let confirmed = Row { timestamp: target, ..*old };
-        let ownership = protection.after_write(old, &confirmed, retry.deadline).await;
+        let ownership = steps.after_write(old, &confirmed, retry.deadline).await;
 
         match ownership.inspect_err(|error| self.count_if_unknown(error))? {
             Ownership::Owned => Ok(Attempt::Ours),

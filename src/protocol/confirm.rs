@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
+use super::protection::Ownership;
 use super::{Protocol, Retry};
-use crate::claim::request::Ownership;
 use crate::error::{Error, Stop, StopCause};
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{Row, WriteTimes};

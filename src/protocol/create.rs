@@ -150,7 +150,7 @@ impl Protocol {
     /// sequence that any replica knows must not start again (S6).
     async fn is_absent_everywhere(&self, deadline: Instant) -> Result<bool, Error> {
         // Claims keep its IDs unique even then, so they can do without a replica that is down.
-        if self.locations.claims() {
+        if self.protection().has_complete_evidence() {
             match self.store.confirm_absent(self.name(), creation_grace(deadline)).await {
                 Ok(is_absent) => return Ok(is_absent),
                 Err(error) if error.is_transient() => {

@@ -158,7 +158,7 @@ impl Protocol {
 
     async fn is_known_as_sequence(&self, deadline: Instant) -> Result<bool, Error> {
         let read = || self.locations.has_sequence(self.name(), deadline);
-        Ok(self.locations.claims()
+        Ok(self.protection().has_complete_evidence()
             && self.retry_locations(&mut Retry::until(deadline), read).await?)
     }
 
@@ -183,7 +183,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(Row, WatermarkReport), Error> {
         self.check_stop()?;
-        let uses_claims = self.locations.claims();
+        let uses_claims = self.protection().has_complete_evidence();
 
         let retry = &mut Retry::until(deadline);
         let (evidence, mut row, is_name_taken) = try_join3(

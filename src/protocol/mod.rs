@@ -24,10 +24,14 @@
 //! That argument fails if the store *loses writes*, as in a crash or a restore: the row goes back,
 //! and a second write from the same value succeeds. A client that notices this stops, but one that
 //! has just started cannot tell from the row. So the store's *protection* adds steps before and
-//! after the write. Each of these files explains why its steps suffice:
+//! after the write (`protection.rs`). Each protection has a directory, whose `mod.rs` explains why
+//! its steps suffice:
 //!
-//! - `protection/claim.rs`: the client must also win the range in a second database.
-//! - `protection/skip.rs`: after a crash, the row skips past all IDs that it may have lost.
+//! - `claim/`: the client must also win the range in a second database.
+//! - `skip/`: after a crash, the row skips past all IDs that it may have lost.
+//!
+//! With either, or with none, `checks/` compares the row with the evidence, and stops a sequence
+//! that has lost writes.
 //!
 //! # Terms
 //!
@@ -63,29 +67,29 @@
 //! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
-//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `protection/`, `evidence/verdict.rs` |
-//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `protection/`, `evidence/locations.rs` |
-//! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `protection/publish.rs`, `protection/lost_keys.rs` |
-//! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `protection/follow/`, `store/notice.rs` |
+//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `checks/`, `evidence/verdict.rs` |
+//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `checks/`, `evidence/locations.rs` |
+//! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `checks/publish.rs`, `checks/lost_keys.rs` |
+//! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | `attempt.rs`, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
-//! | S24 | With `skip-ahead`, a reservation that overlaps a possible loss is burned | `protection/skip.rs`, `evidence/guard.rs` |
-//! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
-//! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
+//! | S24 | With `skip-ahead`, a reservation that overlaps a possible loss is burned | `skip/gate.rs`, `skip/guard.rs`, `crashes/` |
+//! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `skip/worker/` |
+//! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `checks/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
-//! | S29 | With a declared watermark store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
-//! | S30 | A client then repairs a row that has lost writes, unless both databases have | `evidence/repair.rs`, `protection/repair.rs` |
-//! | S31 | Servers reconcile a watermark store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
+//! | S29 | With a declared watermark store, IDs are used only after a conditional write there | `claim/gate.rs`, `claim/request.rs` |
+//! | S30 | A client then repairs a row that has lost writes, unless both databases have | `claim/repair.rs`, `evidence/goal.rs` |
+//! | S31 | Servers reconcile a watermark store that has lost writes | `claim/reconcile.rs`, `claim/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares, and a cluster needs one | `evidence/declaration.rs`, `evidence/undeclared.rs` |
-//! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
+//! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `skip/checkpoint.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
 //! | S37 | Writes count as lost only if no replica has them | `replicas.rs`, `store/cql/replicas.rs` |
-//! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `protection/follow/read_repair.rs` |
-//! | S39 | A restore that one sequence proves stops the others too | `protection/restore.rs` |
-//! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `protection/open.rs` |
+//! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `skip/read_repair.rs` |
+//! | S39 | A restore that one sequence proves stops the others too | `checks/restore.rs` |
+//! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `checks/open.rs` |
 //! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
 
 mod attempt;
@@ -98,10 +102,11 @@ pub(crate) mod handle;
 mod keys;
 pub(crate) mod obstacle;
 mod outage;
-mod pacing;
+pub(crate) mod pacing;
 mod partial;
 mod pending;
 mod place;
+pub(crate) mod protection;
 mod reads;
 mod replicas;
 mod request;
@@ -117,7 +122,7 @@ use tokio::time::Instant;
 
 use self::attempt::Attempt;
 pub(crate) use self::checks::{Followers, Position, escalated, publish};
-use self::checks::{Protection, Purpose};
+use self::checks::{Move, Purpose};
 pub(crate) use self::create::{Creator, creation_grace};
 pub use self::follow::Follower;
 pub(crate) use self::follow::resume_recovered;
@@ -191,7 +196,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
-        let mut protection = Protection::new(self, purpose);
+        let mut steps = Move::new(self, purpose);
 
         // 1. Start from the last known row.
         let known = match self.state.row() {
@@ -201,7 +206,7 @@ impl Protocol {
         let mut old = Start::known(known);
 
         loop {
-            old = protection.before_write(old, &mut retry).await?;
+            old = steps.before_write(old, &mut retry).await?;
 
             // 2. Compute the new value.
             let (value, output, fields) = match plan(&old.row) {
@@ -233,7 +238,7 @@ impl Protocol {
                 Ok(Attempt::Ours) => {
                     // The protection may wait for the disks, which must not delay other clients.
                     turn.leave().await;
-                    self.protect(&protection, &old.row, new, &mut retry).await
+                    self.protect(&steps, &old.row, new, &mut retry).await
                 }
                 other => other,
             };

@@ -1,8 +1,8 @@
 //! The sequences that skipping ahead cannot protect, and what an operator can do about them.
 
+use super::pacing::MIN_IDS_TO_SKIP;
 use crate::error::Suggestion;
 use crate::evidence::Declaration;
-use crate::skip::checkpoint::MIN_IDS_TO_SKIP;
 use crate::store::Row;
 use crate::text::visible_name;
 use crate::values::{Definition, SequenceName};

@@ -93,7 +93,8 @@ impl<'a> Place<'a> {
         self.wait_for(1, deadline).await?;
         if self.ahead == 1 {
             // Whatever is done during the previous turn shortens this one.
-            let preparation = self.protocol.read_ahead(deadline);
+            let gate = self.protocol.protection().gate();
+            let preparation = gate.read_ahead(self.protocol, deadline);
             join(self.wait_for(0, deadline), preparation).await.0?;
         }
         Ok(self.ahead == 0)

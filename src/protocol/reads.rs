@@ -9,6 +9,7 @@
 use tokio::time::Instant;
 
 use super::contention::is_congestion;
+use super::handle::SequenceState;
 use super::partial::{Completion, Reach};
 use super::{Protocol, Retry};
 use crate::error::Error;
@@ -35,11 +36,25 @@ impl Protocol {
             {
                 reach = next;
                 retry.wait(&self.rng, &self.state).await?;
-            } else if self.needs_skip(found.as_ref()) {
-                self.await_skip(retry).await?;
-            } else {
+            } else if !self.await_crash_recovery(found.as_ref(), retry).await? {
                 return self.interpret(found);
             }
+        }
+    }
+
+    /// Returns `true` after a wait for a recovery, if one was due and `found` is behind the last
+    /// known position. The recovery may move the row past it, so that is no reason to stop (S25).
+    async fn await_crash_recovery(
+        &self,
+        found: Option<&Row>,
+        retry: &mut Retry,
+    ) -> Result<bool, Error> {
+        let is_behind = SequenceState::shows_loss(self.state.row().as_ref(), found);
+        match self.protection().crash_recovery() {
+            Some(recovery) if is_behind && self.parent.is_none() => {
+                recovery.await_if_due(self, retry).await
+            }
+            _ => Ok(false),
         }
     }
 

@@ -43,7 +43,7 @@ impl Protocol {
     /// Returns the replicas that must confirm a loss. A client that continues from a watermark
     /// store needs none, because that database knows every ID.
     pub(super) fn replicas_to_ask(&self) -> Option<&dyn Replicas> {
-        self.store.replicas().filter(|_| !self.locations.claims())
+        self.store.replicas().filter(|_| !self.protection().has_complete_evidence())
     }
 
     pub(crate) fn asks_all_replicas(&self) -> bool {

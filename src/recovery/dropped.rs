@@ -1,9 +1,7 @@
 //! Moves a dropped sequence past its evidence without putting it back into service.
 
-use uuid::Uuid;
-
 use super::{Plan, Target, apply};
-use crate::catalog::{Catalog, Operation, changed, dropping};
+use crate::catalog::{Catalog, changed, dropping};
 use crate::error::Error;
 use crate::evidence::{Kind, RepairWrite, Verdict};
 use crate::protocol::Retry;
@@ -49,7 +47,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
 
     // Only a backup shows this drop. Without an entry, a repair would put the row into service.
     if evidence.row.is_none() && !evidence.decisions().is_dropped() {
-        add_entry(catalog, &evidence.name).await?;
+        dropping::add_entry(catalog, &evidence.name).await?;
     }
     write(catalog, &evidence.name, Row { definition: Some(definition), ..goal }).await
 }
@@ -80,17 +78,4 @@ pub(super) async fn write(catalog: &Catalog, name: &SequenceName, goal: Row) -> 
         }
     });
     write.await
-}
-
-/// Gives a row that was written as dropped its entry in the journal.
-#[boxed]
-pub(crate) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
-    catalog
-        .run(name, |Operation { protocol, deadline, .. }| async move {
-            match protocol.position(deadline).await?.evidence.decisions.drop() {
-                Some(_) => Ok(()),
-                None => protocol.open_entry(Kind::Drop, Uuid::nil(), deadline).await,
-            }
-        })
-        .await
 }

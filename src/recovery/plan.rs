@@ -13,7 +13,7 @@ use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
 use crate::evidence::{Verdict, WatermarkKind};
-use crate::skip::checkpoint::MARGIN_IDS;
+use crate::protocol::pacing::MARGIN_IDS;
 use crate::store::{Record, RecordKind, Row};
 use crate::values::Definition;
 

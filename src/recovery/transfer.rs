@@ -164,12 +164,13 @@ impl<I: Input> Transfer<I> {
         let watermark_store = self.source.store.locations().independent_store();
         let can_claim = watermark_store.is_some_and(|store| store.claims().is_some());
 
+        let declared = self.source.store.declaration();
         let mut next = current.unwrap_or(Declaration::default_for_cluster(can_claim));
         if self.needs_independent_store().await? {
             next = Declaration::Independent;
-        } else if next == Declaration::SKIP && self.source.store.guard().skips() {
+        } else if next == Declaration::SKIP && matches!(declared, Declaration::Skip { .. }) {
             // The operator's consent to unsafe keys moves with them.
-            next = self.source.store.declaration();
+            next = declared;
         }
 
         if current != Some(next) && matches!(next, Declaration::Skip { .. }) {
@@ -281,7 +282,7 @@ impl<I: Input> Transfer<I> {
     /// a shared scope, a repair of the other one would copy them.
     async fn repair(&self, target: &Catalog, tag: Uuid) -> Result<(), Error> {
         clones::check_original(&self.source).await?;
-        if self.source.store.locations().claims() {
+        if self.source.store.protection().has_complete_evidence() {
             let have_left = moves::replacement(&self.source).await? == Some(tag);
             reconcile(if have_left { target } else { &self.source }, &mut |_| ()).await?;
         }
@@ -389,7 +390,8 @@ impl<I: Input> Transfer<I> {
 
     async fn needs_independent_store(&self) -> Result<bool, Error> {
         let entry = self.source.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
-        Ok(entry.is_some_and(|entry| entry.is_open) || self.source.store.locations().claims())
+        Ok(entry.is_some_and(|entry| entry.is_open)
+            || self.source.store.protection().has_complete_evidence())
     }
 
     /// Records that a sequence leaves for the store `tag`, and drops it in the source. Returns
@@ -431,7 +433,7 @@ impl<I: Input> Transfer<I> {
     /// Hands over a dropped sequence too, so that only the target can revive it.
     async fn depart_dropped(&self, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
         // Without this entry, a repeated move would take the drop to be its own.
-        dropped::add_entry(&self.source, name).await?;
+        dropping::add_entry(&self.source, name).await?;
         let depart = self.source.run(name, |Operation { protocol, deadline, .. }| async move {
             protocol.open_entry(Kind::Departure, tag, deadline).await
         });
@@ -445,7 +447,7 @@ impl<I: Input> Transfer<I> {
         sequence: &Transferred,
     ) -> Result<(Row, Option<KeyValues>), Error> {
         let row = sequence.row;
-        if !self.source.store.locations().claims() {
+        if !self.source.store.protection().has_complete_evidence() {
             return Ok((row, None));
         }
 
@@ -507,7 +509,7 @@ impl<I: Input> Transfer<I> {
         // So far, the move's journal entries have kept the copy out of service. A sequence that
         // stays dropped needs the entry of a drop before those are closed (S27).
         if !sequence.is_live {
-            dropped::add_entry(target, name).await?;
+            dropping::add_entry(target, name).await?;
         }
         match sequence.kept_by {
             // A third store has the sequence. Naming it keeps the target from reviving the copy.

@@ -322,7 +322,7 @@ impl SequenceBuilder {
         // Until a skip is done, the row may be behind its watermarks (S25).
         let admission = admission::enter_for(&catalog, self.name.as_ref().ok()).await?;
 
-        let deadline = deadline + admission.delay;
+        let deadline = deadline + admission.delay();
         let location = self.store.location_arc();
         let generator = runtime::detached(location, deadline, self.clone().start(deadline)).await?;
         admission.await_creation(generator.protocol.name(), generator.known_row()).await?;

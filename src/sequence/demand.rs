@@ -10,8 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::block_size::{BURST_WINDOW, Usage, ceil_to_u64, per_second};
-use crate::skip::checkpoint::MARGIN_IDS;
-use crate::skip::room::Room;
+use crate::protocol::pacing::{MARGIN_IDS, Room};
 
 /// What constrains a block in a store whose reservations can wait for the disks.
 #[derive(Clone, Copy, Debug)]

@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
 use super::demand::Sample;
 use super::generator::Generator;
+use crate::protocol::pacing::Room;
 use crate::runtime::{Tag, boxed, lock};
-use crate::skip::room::Room;
 use crate::store::{Record, RecordKind, RecordPage, day};
 
 /// How often the buffer is compared with the demand.
@@ -187,14 +187,17 @@ impl Generator {
         // With skip-ahead, all clients share the *room*: the IDs that they can reserve without
         // waiting for the disks. No caller needs this block yet, so a large one waits for ample
         // room, unless the demand is so high that there never will be.
-        let may_wait = !self.protocol.handle.guard().max_wait().is_zero();
+        let may_wait = !self.protocol.protection().max_wait().is_zero();
         if may_wait
             && buffer.next_block(self) > Room::SMALL_REQUEST
             && !buffer.needs_waiting_blocks()
         {
             let deadline = Instant::now() + self.policy.timeout;
             let on_wait = || ();
-            self.protocol.await_room(Room::AMPLE, deadline, &on_wait).await;
+            self.protocol
+                .protection()
+                .await_room(&self.protocol, Room::AMPLE, deadline, &on_wait)
+                .await;
         }
 
         // The slots limit how many buffers are filled at once. Sequences in use have their own, so
@@ -263,7 +266,7 @@ impl Generator {
         let step = definition.increment_by().unsigned_abs();
         let size = |record: &Record| record.last.abs_diff(record.first) / step;
         let largest = found.iter().map(size).max()?;
-        if self.protocol.handle.guard().max_wait().is_zero() {
+        if self.protocol.protection().max_wait().is_zero() {
             return Some(largest);
         }
 

@@ -13,8 +13,8 @@ use super::in_flight::Share;
 use super::timeout::Timeout;
 use crate::error::Error;
 use crate::protocol::Request;
+use crate::protocol::pacing::{Room, warn_that_others_wait};
 use crate::runtime::{self, GRACE, boxed};
-use crate::skip::room::Room;
 use crate::store::{RecordKind, Row};
 use crate::values::{IdRange, Reservation};
 
@@ -57,11 +57,13 @@ impl Generator {
             // The wait for room may take `extra_time`, which is added to the caller's deadline, and
             // then half of the timeout. No reservation is in flight meanwhile, so this generator's
             // other callers go on reserving.
-            let extra_time = self.policy.room_wait.max(self.protocol.handle.guard().max_wait());
+            let extra_time = self.policy.room_wait.max(self.protocol.protection().max_wait());
             let end = called + extra_time + (original_deadline - called) / 2;
             let on_wait = || self.log_wait_for_room();
-            let _ =
-                timeout_at(end, self.protocol.await_room(needed, timeout.deadline, &on_wait)).await;
+            let protocol = &self.protocol;
+            let room =
+                protocol.protection().await_room(protocol, needed, timeout.deadline, &on_wait);
+            let _ = timeout_at(end, room).await;
             timeout.deadline = original_deadline + called.elapsed().min(extra_time);
 
             // If the time is up, reserve regardless of the room. Making other clients wait is
@@ -75,7 +77,7 @@ impl Generator {
     fn log_wait_for_room(&self) {
         tracing::warn!(
             target: "lamport_seq::watermarks", sequence = %self.protocol.name(),
-            wait_seconds = self.protocol.handle.guard().sync_time().as_secs(),
+            wait_seconds = self.protocol.protection().sync_time().as_secs(),
             "waiting until earlier reservations are on the cluster's disks, so that this range does \
              not delay other clients"
         );
@@ -97,7 +99,7 @@ impl Generator {
             }));
 
             // S33: a range that has been reserved in time may still wait for the disk.
-            let end = deadline + self.protocol.handle.guard().max_wait();
+            let end = deadline + self.protocol.protection().max_wait();
             match timeout_at(end + GRACE, outcome).await {
                 Ok(Ok(outcome)) => return outcome.map_err(|error| self.classify(error)),
                 // The task panicked, which is safe to retry, or timed out waiting for a permit.
@@ -118,7 +120,7 @@ impl Generator {
     ) {
         let Some(permit) = self.in_flight.acquire(deadline).await else { return };
         if !reply.is_closed() {
-            permit.extend(self.protocol.handle.guard().max_wait());
+            permit.extend(self.protocol.protection().max_wait());
             let outcome = self.reserve_range(request, deadline).await;
             if let Err(Ok(Outcome::Issued(range))) = reply.send(outcome) {
                 // The caller was canceled during the reservation, so the range is burned.
@@ -140,21 +142,21 @@ impl Generator {
         RangeRequest { count, needed, began }: RangeRequest,
         deadline: Instant,
     ) -> Result<Outcome, Error> {
-        let guard = self.protocol.handle.guard();
+        let protection = self.protocol.protection();
         let name = self.protocol.name();
         let on_disk = self.read_synced_for(count).await;
 
         // The room is checked again after each conflict, but one warning is enough.
         let warning = Once::new();
         let check_room = |row: &Row| {
-            let Some(room) = guard.room(name, row, on_disk) else { return Ok(()) };
+            let Some(room) = protection.room(name, row, on_disk) else { return Ok(()) };
             if let Some(needed) = needed
                 && room < needed
             {
                 return Err(Outcome::NoRoom { needed });
             }
             if room.is_used_up_by(count) {
-                warning.call_once(|| guard.warn_that_others_wait(name, count));
+                warning.call_once(|| warn_that_others_wait(protection, name, count));
             }
             Ok(())
         };

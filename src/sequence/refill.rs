@@ -21,9 +21,9 @@ use super::in_flight::{Joined, Outcome, Permit, Share};
 use super::timeout::Timeout;
 use crate::error::Error;
 use crate::protocol::Request;
+use crate::protocol::pacing::Room;
 use crate::recording::Recorded;
 use crate::runtime::boxed;
-use crate::skip::room::Room;
 use crate::store::{RecordKind, Row};
 use crate::values::Reservation;
 
@@ -150,7 +150,7 @@ impl Generator {
     #[boxed]
     pub(super) async fn refill(&self, permit: Permit, blocks: &dyn BlockPolicy, deadline: Instant) {
         let began = Instant::now();
-        permit.extend(self.protocol.handle.guard().max_wait());
+        permit.extend(self.protocol.protection().max_wait());
         let outcome = self.reserve_block(&permit, blocks, deadline).await;
 
         // Read these before waking the callers: locking the buffer can burn an ID that is being
@@ -183,7 +183,7 @@ impl Generator {
         // must wait for them, and `block_request` then enlarges the block. This client's copy of
         // that value may be outdated, so read it again unless even the enlarged block would be
         // small.
-        let wait = self.protocol.handle.guard().max_wait();
+        let wait = self.protocol.protection().max_wait();
         let size_if_waiting = self.tracker().waiting_block(wait);
         let on_disk = self.read_synced_for(size_if_waiting).await;
 
@@ -207,12 +207,12 @@ impl Generator {
         if ids <= Room::SMALL_REQUEST {
             return None;
         }
-        self.protocol.handle.guard().read_synced(self.protocol.name(), &self.known_row()).await
+        self.protocol.protection().read_synced(self.protocol.name(), &self.known_row()).await
     }
 
     /// Returns the total issued, if the IDs have run out in a wait for the disk since `began`.
     fn starved_at(&self, permit: &Permit, began: Instant) -> Option<u64> {
-        let last_wait = self.protocol.handle.guard().last_wait(self.protocol.name())?;
+        let last_wait = self.protocol.protection().last_wait(self.protocol.name())?;
         if last_wait < began {
             return None;
         }
@@ -247,7 +247,7 @@ impl Generator {
 
         // With skip-ahead, adjust that size to the IDs that can be reserved without waiting for the
         // disks.
-        let room = self.protocol.handle.guard().room(self.protocol.name(), row, on_disk);
+        let room = self.protocol.protection().room(self.protocol.name(), row, on_disk);
         let limits = room.and_then(|room| self.block_limits(room, preferred, awaited, left));
         let wanted = self.tracker().fit(preferred, self.policy.ahead, limits);
 
@@ -272,7 +272,7 @@ impl Generator {
 
         Some(Limits {
             room,
-            wait: self.protocol.handle.guard().max_wait(),
+            wait: self.protocol.protection().max_wait(),
             least: least.min(preferred),
             most: (*sizes.end()).min(left / REMAINING_DIVISOR),
         })

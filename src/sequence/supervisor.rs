@@ -245,8 +245,10 @@ pub(super) fn reopen_parent(store: &StoreHandle, parent: &Parent) -> Option<Arc<
 
 /// Has a sequence recovered before the others, if a caller's `error` is a stop.
 pub(super) fn prioritize(store: &StoreHandle, name: &SequenceName, error: &Error) {
-    if error.stop().is_some() {
-        store.guard().want(name);
+    if error.stop().is_some()
+        && let Some(recovery) = store.protection().crash_recovery()
+    {
+        recovery.prioritize(name);
     }
 }
 

@@ -73,10 +73,10 @@ impl<'a> Timeout<'a> {
 
     /// S33: adds a wait for the disk to the timeout, once, if one has delayed this call.
     fn extend(&mut self) {
-        let guard = self.protocol.handle.guard();
-        let wait = guard.max_wait();
+        let protection = self.protocol.protection();
+        let wait = protection.max_wait();
         let was_delayed =
-            guard.last_wait(self.protocol.name()).is_some_and(|at| at + wait > self.began);
+            protection.last_wait(self.protocol.name()).is_some_and(|at| at + wait > self.began);
         if was_delayed && !self.is_extended && self.protocol.current_outage().is_none() {
             self.deadline += wait;
             self.is_extended = true;

@@ -13,18 +13,14 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, View};
-use crate::crashes::losses::Era;
-use crate::evidence::journal::{Checkpoint, Kind, name_of};
+use super::guard::{Guard, View};
+use crate::crashes::{Era, POLL_INTERVAL, POLL_TIMEOUT};
+use crate::evidence::journal::{Checkpoint, Kind};
+use crate::protocol::pacing::MARGIN_IDS;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
 
-/// The fewest IDs that a skip leaves out.
-pub(crate) const MARGIN_IDS: u64 = 1_000_000;
-/// The fewest remaining IDs with which a sequence skips ahead. A skip would take more than a tenth
-/// of a smaller sequence, so that one stops and leaves the decision to an operator.
-pub const MIN_IDS_TO_SKIP: u64 = 10 * MARGIN_IDS;
 /// A row within this many IDs of the disk needs no new checkpoint, so light use causes no requests.
 const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
 /// The least progress that is worth a new checkpoint.
@@ -41,18 +37,18 @@ pub(super) struct OnDisk {
     has_pending: bool,
 }
 
-impl Checkpoint {
-    pub(super) fn on_disk(self, view: &View) -> OnDisk {
+impl OnDisk {
+    pub(super) fn of(checkpoint: Checkpoint, view: &View) -> Self {
         // A crash since the checkpoint may have lost the pending value, and kept this entry.
-        if self.time <= view.disturbed + VIEW_AGE {
-            return OnDisk { value: self.synced, has_pending: false };
+        if checkpoint.time <= view.disturbed + VIEW_AGE {
+            return Self { value: checkpoint.synced, has_pending: false };
         }
 
-        let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
+        let age = u64::try_from(view.time - VIEW_AGE - checkpoint.time).unwrap_or(0);
         if Duration::from_secs(age) >= view.sync_time {
-            OnDisk { value: self.pending, has_pending: false }
+            Self { value: checkpoint.pending, has_pending: false }
         } else {
-            OnDisk { value: self.synced, has_pending: self.pending != self.synced }
+            Self { value: checkpoint.synced, has_pending: checkpoint.pending != checkpoint.synced }
         }
     }
 }
@@ -98,13 +94,13 @@ impl SyncProgress {
 
 /// A crash may have lost the awaited write, or the nodes have not shown otherwise in time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NotOnDisk;
+pub(super) struct NotOnDisk;
 
 impl Guard {
     /// Waits until the creation or revival of `row` is on disk. A crash could otherwise undo it,
     /// and leave no row that can skip ahead. Fails like [`await_disk`](Self::await_disk).
     #[boxed]
-    pub(crate) async fn await_creation(
+    pub(super) async fn await_creation(
         &self,
         era: Era,
         name: &SequenceName,
@@ -134,7 +130,7 @@ impl Guard {
     }
 
     /// Waits until a skip would pass the confirmed `row`.
-    pub(crate) async fn cover(
+    pub(super) async fn cover(
         &self,
         era: Era,
         name: &SequenceName,
@@ -221,7 +217,7 @@ impl Guard {
 
         // There are two sources: the checkpoint, and the values that this client has confirmed.
         let shared = match checkpoint {
-            Some(checkpoint) => checkpoint.on_disk(&view),
+            Some(checkpoint) => OnDisk::of(checkpoint, &view),
             None => OnDisk { value: known, has_pending: false },
         };
         let own = if view.is_synced(confirmed.time) {
@@ -245,11 +241,11 @@ impl Guard {
     /// Returns whether the checkpoint shows that the confirmed `row` is on disk. If not, makes it
     /// the pending value, so that a later client need not wait for it if this one exits.
     #[boxed]
-    pub(crate) async fn is_on_disk(&self, era: Era, name: &SequenceName, row: &Row) -> bool {
+    pub(super) async fn is_on_disk(&self, era: Era, name: &SequenceName, row: &Row) -> bool {
         let Some(checkpoint) = self.read_checkpoint(name, row).await else { return false };
         let Some(view) = self.view(era) else { return false };
 
-        let OnDisk { value, has_pending } = checkpoint.on_disk(&view);
+        let OnDisk { value, has_pending } = OnDisk::of(checkpoint, &view);
         if !has_pending && has_reached(row, value) {
             self.raise_synced(name, row, value);
             self.save_checkpoint(name, row, value, &view).await;
@@ -258,7 +254,7 @@ impl Guard {
     }
 
     /// Waits until the writes so far are on disk, and records that for `rows`.
-    pub(crate) async fn await_disk(
+    pub(super) async fn await_disk(
         &self,
         era: Era,
         rows: &[(SequenceName, Row)],
@@ -298,13 +294,19 @@ impl Guard {
         row: &Row,
     ) -> Option<Checkpoint> {
         let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
-        journal.read(Kind::Checkpoint, &entry_name(name, row)).await.ok()?.map(Checkpoint::decode)
+        journal
+            .read(Kind::Checkpoint, &Checkpoint::name(name, row))
+            .await
+            .ok()?
+            .map(Checkpoint::decode)
     }
 
     async fn save_checkpoint(&self, name: &SequenceName, row: &Row, synced: i64, view: &View) {
         let entry = Checkpoint { synced, pending: row.timestamp.value, time: view.time }.encode();
         let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
-        if let Err(error) = journal.write(Kind::Checkpoint, &entry_name(name, row), entry).await {
+        if let Err(error) =
+            journal.write(Kind::Checkpoint, &Checkpoint::name(name, row), entry).await
+        {
             tracing::debug!(%error, sequence = %name, "cannot record what is on disk");
         }
     }
@@ -320,9 +322,4 @@ pub(super) fn furthest_reached(row: &Row, known: i64, candidates: [Option<i64>; 
 /// and then says nothing about the disks.
 fn has_reached(row: &Row, value: i64) -> bool {
     !row.definition().is_beyond(value, row.timestamp.value)
-}
-
-/// Names a checkpoint after the row's identity, which a revival changes. An adopted row has none.
-pub(crate) fn entry_name(name: &SequenceName, row: &Row) -> SequenceName {
-    row.created.map_or_else(|| name.clone(), name_of)
 }

@@ -1,12 +1,10 @@
 //! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! `watch.rs` polls the nodes, and `restarts.rs` decides which restarts may have lost writes. Each
+//! `watch.rs` polls the nodes, and `crate::crashes` decides which restarts may have lost writes. Each
 //! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
-//! only if that [is still current](Guard::is_current) at its end. Automatic recovery asks for the
+//! only if that [is still current](Guard::is_current) at its end. The worker asks for the
 //! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
 //! A sequence whose own replicas had no loss needs no release (S24).
-//!
-//! `protocol/protection/skip.rs` explains why this prevents duplicates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -18,8 +16,7 @@ use uuid::Uuid;
 
 use super::checkpoint::SyncProgress;
 use super::reachability::UNREACHABLE_HINT;
-use crate::crashes::losses::{Era, Losses, LostRows};
-use crate::crashes::restarts::{Finding, Restarts};
+use crate::crashes::{Era, Finding, Losses, LostRows, MIN_RESTART, POLL_TIMEOUT, Restarts};
 use crate::evidence::declaration::refused;
 use crate::evidence::{Declaration, Locations};
 use crate::protocol::obstacle::ways_to_allow_keys;
@@ -27,23 +24,8 @@ use crate::runtime::{Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
 use crate::values::SequenceName;
 
-/// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
-pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
-/// The shortest pause between two polls.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A request gets half of this, so a hung node does not make the view of the others too old.
-pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest pause between two looks at the guard.
-pub(crate) const TICK: Duration = Duration::from_millis(200);
-
-/// How a handle recovers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Method {
-    /// Ordinary sequences skip ahead after every possible loss (S25).
-    Skip,
-    /// Ranges are claimed in the watermark store, so the nodes do not matter (S29).
-    Claims,
-}
+pub(super) const TICK: Duration = Duration::from_millis(200);
 
 /// What other clients have recorded in the journal, as far as it is new to this one.
 pub(super) struct Recorded {
@@ -76,11 +58,9 @@ impl View {
 
 /// A store handle's view of the nodes.
 #[derive(Debug)]
-pub(crate) struct Guard {
+pub(super) struct Guard {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) locations: Arc<Locations>,
-    /// Each follower that recovers holds a clone.
-    followers: Arc<()>,
     changes: Notify,
     /// Notified whenever a caller relies on the view, which causes one more poll.
     pub(super) demand: Notify,
@@ -89,8 +69,6 @@ pub(crate) struct Guard {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The method that the other fields belong to.
-    method: Option<Method>,
     /// The number of the current era.
     era: u64,
     restarts: Restarts,
@@ -102,7 +80,7 @@ struct State {
     complete_view: Option<View>,
     /// Why the nodes cannot be watched.
     refusal: Option<StoreError>,
-    /// Why automatic recovery cannot release the sequences.
+    /// Why the worker cannot release the sequences.
     obstacle: Option<StoreError>,
     /// How far each sequence is on disk (S33).
     synced: BTreeMap<SequenceName, SyncProgress>,
@@ -180,8 +158,8 @@ impl State {
     fn view_of(&self, row: Option<Token>) -> Option<View> {
         let is_unwatched = self.unwatched.iter().any(|rows| rows.may_include(row));
         let view = if is_unwatched { self.complete_view } else { self.view };
-        // A restart that may yet count as a loss also invalidates the views before it. Automatic
-        // recovery would otherwise record its start time as dealt with.
+        // A restart that may yet count as a loss also invalidates the views before it. The worker
+        // would otherwise record its start time as dealt with.
         view.filter(|_| !self.restarts.is_undecided(row))
     }
 
@@ -215,55 +193,51 @@ impl State {
     }
 }
 
+/// Ends the guard's era when it is dropped, because nobody watches the nodes any longer.
+pub(super) struct Watching<'a>(&'a Guard);
+
+impl Drop for Watching<'_> {
+    fn drop(&mut self) {
+        self.0.reset();
+    }
+}
+
 impl Guard {
-    pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
+    pub(super) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
         Self {
             clock,
             locations,
-            followers: Arc::default(),
             changes: Notify::new(),
             demand: Notify::new(),
             state: Mutex::default(),
         }
     }
 
-    /// Asks for automatic recovery until the result is dropped.
-    pub(crate) fn add_follower(&self) -> Arc<()> {
-        self.followers.clone()
+    /// Returns whether the store still declares `skip-ahead`. An operator may change that at any
+    /// time (S34).
+    fn skips(&self) -> bool {
+        matches!(self.locations.declaration(), Declaration::Skip { .. })
     }
 
-    /// Returns whether the store makes all of its clients watch the nodes, and skip (S32).
-    pub(crate) fn skips(&self) -> bool {
-        self.method() == Some(Method::Skip)
+    /// Begins a period of watching, which lasts until the result is dropped.
+    pub(super) fn start(&self) -> Watching<'_> {
+        self.reset();
+        Watching(self)
     }
 
-    fn method(&self) -> Option<Method> {
-        match self.locations.declaration() {
-            Declaration::Off => None,
-            Declaration::Independent => Some(Method::Claims),
-            Declaration::Skip { .. } => self.locations.has_nodes().then_some(Method::Skip),
-        }
-    }
-
-    /// Returns the method that automatic recovery must run now.
-    pub(crate) fn due_method(&self) -> Option<Method> {
-        let has_followers = Arc::strong_count(&self.followers) > 1;
-        self.method().filter(|_| self.skips() || has_followers)
-    }
-
-    /// Forgets the nodes, because automatic recovery starts over with `method`.
-    pub(crate) fn reset(&self, method: Option<Method>) {
+    /// Forgets the nodes, and ends the current era.
+    fn reset(&self) {
         let mut state = lock(&self.state);
-        *state = State { method, era: state.era + 1, ..State::default() };
+        *state = State { era: state.era + 1, ..State::default() };
     }
 
     /// Waits for a new view or the release of all sequences, but no longer than a [`TICK`].
-    pub(crate) async fn changed(&self) {
+    pub(super) async fn changed(&self) {
         let _ = timeout(TICK, self.changes.notified()).await;
     }
 
     /// Waits for a recent view, which an idle client lacks, but no longer than one poll can take.
-    pub(crate) async fn await_view(&self, deadline: Instant) {
+    pub(super) async fn await_view(&self, deadline: Instant) {
         let end = deadline.min(Instant::now() + POLL_TIMEOUT);
         while self.skips() {
             let changed = self.changes.notified();
@@ -278,7 +252,7 @@ impl Guard {
 
     /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
     /// `None` if the attempt needs no [confirmation](Self::is_current).
-    pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Era>, StoreError> {
+    pub(super) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Era>, StoreError> {
         if !self.skips() {
             return Ok(None);
         }
@@ -297,14 +271,14 @@ impl Guard {
         Ok(Some(era))
     }
 
-    /// Tells automatic recovery that a caller waits for this sequence.
-    pub(crate) fn want(&self, name: &SequenceName) {
+    /// Tells the worker that a caller waits for this sequence.
+    pub(super) fn want(&self, name: &SequenceName) {
         *lock(&self.state).wanted.entry(name.clone()).or_default() += 1;
         self.demand.notify_one();
     }
 
     /// Removes the sequence that was asked for most often, once the losses are known.
-    pub(crate) fn take_wanted(&self) -> Option<(SequenceName, Losses)> {
+    pub(super) fn take_wanted(&self) -> Option<(SequenceName, Losses)> {
         let name = lock(&self.state).wanted.iter().max_by_key(|(_, count)| **count)?.0.clone();
         let losses = self.losses()?;
         lock(&self.state).wanted.remove(&name);
@@ -312,8 +286,8 @@ impl Guard {
     }
 
     /// Like [`admit`](Self::admit), but for a key, which cannot skip.
-    pub(crate) fn admit_key(&self) -> Result<(), StoreError> {
-        let needs_consent = self.skips() && self.locations.declaration() == Declaration::SKIP;
+    pub(super) fn admit_key(&self) -> Result<(), StoreError> {
+        let needs_consent = self.locations.declaration() == Declaration::SKIP;
         if needs_consent && !self.demand_view(&lock(&self.state), None)?.sync_time.is_zero() {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
@@ -324,7 +298,7 @@ impl Guard {
     }
 
     /// Returns whether `era` still lasts. Fails while no recent view can rule out a loss (S24).
-    pub(crate) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
+    pub(super) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
         let state = lock(&self.state);
         if state.era != era.number {
             return Ok(false);
@@ -334,7 +308,7 @@ impl Guard {
     }
 
     /// Returns whether `era` is already known to have ended.
-    pub(crate) fn is_outdated(&self, era: Era) -> bool {
+    pub(super) fn is_outdated(&self, era: Era) -> bool {
         lock(&self.state).era != era.number
     }
 
@@ -370,13 +344,13 @@ impl Guard {
         let is_recent =
             |view: View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
         match view {
-            Some(view) if is_recent(view) && state.method == self.method() => Ok(view),
+            Some(view) if is_recent(view) && self.skips() => Ok(view),
             _ => Err(state.lack_of_view()),
         }
     }
 
     /// Returns how long an acknowledged write may take to reach the disks.
-    pub(crate) fn sync_time(&self) -> Duration {
+    pub(super) fn sync_time(&self) -> Duration {
         lock(&self.state).view.map_or(Duration::ZERO, |view| view.sync_time)
     }
 
@@ -386,14 +360,14 @@ impl Guard {
     }
 
     /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
-    pub(crate) fn max_wait(&self) -> Duration {
+    pub(super) fn max_wait(&self) -> Duration {
         let may_wait =
             self.skips() && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
     /// Returns a value of the sequence that is known to be on disk.
-    pub(crate) fn synced(&self, name: &SequenceName) -> Option<i64> {
+    pub(super) fn synced(&self, name: &SequenceName) -> Option<i64> {
         lock(&self.state).synced.get(name)?.synced
     }
 
@@ -413,7 +387,7 @@ impl Guard {
     }
 
     /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.
-    pub(crate) fn latest_poll(&self) -> Option<Nodes> {
+    pub(super) fn latest_poll(&self) -> Option<Nodes> {
         lock(&self.state).latest_poll.clone()
     }
 
@@ -423,7 +397,7 @@ impl Guard {
     }
 
     /// Returns when a reservation of this sequence last began to wait for the disk (S33).
-    pub(crate) fn last_wait(&self, name: &SequenceName) -> Option<Instant> {
+    pub(super) fn last_wait(&self, name: &SequenceName) -> Option<Instant> {
         lock(&self.state).waits.get(name).copied()
     }
 
@@ -433,7 +407,7 @@ impl Guard {
 
     /// Returns whether rows may be behind because a skip is still due. This causes no poll, so an
     /// idle client cannot rule that out shortly before its next one.
-    pub(crate) fn may_skip_soon(&self) -> bool {
+    pub(super) fn may_skip_soon(&self) -> bool {
         let state = lock(&self.state);
         self.skips() && (!state.is_settled() || self.check_view(&state, None).is_err())
     }
@@ -450,9 +424,9 @@ impl Guard {
         self.changes.notify_waiters();
     }
 
-    /// Says why automatic recovery cannot proceed without help, or that it has tried without such a
+    /// Says why the worker cannot proceed without help, or that it has tried without such a
     /// failure. The sequences that wait for it fail with this error.
-    pub(crate) fn set_obstacle(&self, obstacle: Option<StoreError>) {
+    pub(super) fn set_obstacle(&self, obstacle: Option<StoreError>) {
         lock(&self.state).obstacle = obstacle;
     }
 
@@ -489,12 +463,12 @@ impl Guard {
 
     /// Notes that the journal has this checksum of the ring. From the next poll on, only a row's
     /// own replicas can make it wait or skip (S24).
-    pub(crate) fn set_recorded_ring(&self, checksum: Uuid) {
+    pub(super) fn set_recorded_ring(&self, checksum: Uuid) {
         lock(&self.state).restarts.recorded_ring = Some(checksum);
     }
 
     /// Returns the losses so far, or `None` while a further one cannot be ruled out for any row.
-    pub(crate) fn losses(&self) -> Option<Losses> {
+    pub(super) fn losses(&self) -> Option<Losses> {
         let state = lock(&self.state);
         // S34: a change of protection fails after a new loss, and leaves it to the old protection.
         let is_changing_protection = self.locations.assumed.is_some();
@@ -503,11 +477,7 @@ impl Guard {
             return None;
         }
 
-        let is_known = if self.skips() {
-            self.check_any_view(&state).is_ok()
-        } else {
-            state.method == self.method()
-        };
+        let is_known = self.check_any_view(&state).is_ok();
         let complete_view = self.check_view(&state, None).ok();
         let ring = complete_view.and_then(|view| view.ring);
         is_known.then(|| Losses {
@@ -522,17 +492,17 @@ impl Guard {
         })
     }
 
-    pub(crate) fn is_settled(&self, losses: &Losses) -> bool {
+    pub(super) fn is_settled(&self, losses: &Losses) -> bool {
         lock(&self.state).settled == Some(losses.count)
     }
 
-    pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
+    pub(super) fn is_released(&self, name: &SequenceName) -> bool {
         lock(&self.state).is_released(Some(name))
     }
 
     /// Lets reservations of these sequences continue after `losses`. Returns `false`, and does
     /// nothing, if there has been a further loss.
-    pub(crate) fn release(&self, losses: &Losses, names: &[SequenceName]) -> bool {
+    pub(super) fn release(&self, losses: &Losses, names: &[SequenceName]) -> bool {
         let mut state = lock(&self.state);
         if state.losses != losses.count {
             return false;
@@ -542,7 +512,7 @@ impl Guard {
     }
 
     /// Lets all reservations continue after `losses`, unless there has been a further loss.
-    pub(crate) fn release_all(&self, losses: &Losses) {
+    pub(super) fn release_all(&self, losses: &Losses) {
         let mut state = lock(&self.state);
         if state.losses == losses.count {
             state.settled = Some(losses.count);

@@ -1,10 +1,113 @@
-//! The protection `skip-ahead`.
+//! The protection `skip-ahead`: after a crash, each row jumps over the IDs that it may have lost.
+//!
+//! A node acknowledges a write before it is on disk, so a crash can set a row back, and no
+//! surviving client may know how far. This protection limits that distance, and then skips it.
+//!
+//! # One crash, in order
+//!
+//! 1. **Before the crash, the loss is limited to a million issued IDs, the *margin*.** A range is
+//!    issued only if it ends within the margin of a value that is on disk, and otherwise waits until
+//!    it does (S33, `checkpoint.rs`). `room.rs` helps generators to avoid that wait.
+//! 2. **A client notices that replicas were down together.** `watch.rs` polls the start times of
+//!    the nodes, and passes them to the *guard* (`guard.rs`), which lets `crate::crashes` judge
+//!    them. A possible loss ends the current *era* (S24).
+//! 3. **Nobody reserves from the affected rows.** The guard admits neither a reservation
+//!    (`gate.rs`) nor a command's operation (`operation.rs`). A reservation that was in flight is
+//!    burned, because it may have started from the row that was set back. A client that finds a
+//!    row behind waits too, instead of stopping its sequence (`pending.rs`).
+//! 4. **Some client moves each row forward by the margin** (S25, `worker/`). By 1, the row is then
+//!    past every issued ID. The worker waits until the skip is on disk, or a second crash could lose
+//!    both it and later reservations. It then *releases* the sequence in the guard, and the next
+//!    reservation proceeds.
+//! 5. **The new start times are recorded** once all sequences have skipped. A client that starts
+//!    before that compares the nodes with the old ones, and so notices the crash too.
+//! 6. **Running clients read every row from all replicas,** so that none stays stale (S38,
+//!    `read_repair.rs`).
+//!
+//! # Assumptions and limits
+//!
+//! Step 1 cannot observe the disks. It assumes that a write is on disk once the nodes have kept
+//! running for their configured sync period and an allowance for the sync itself.
+//!
+//! Step 2 assumes that no node crashes and serves again within 3 seconds, for which a poll stays
+//! valid, and that the nodes' clocks agree within a few seconds. It also takes the crash of one
+//! replica among several to be harmless, which is wrong if another has just missed a write.
+//! `docs/guarantee.md` describes the cases that remain, including three crashes in close
+//! succession.
+//!
+//! A sequence with fewer than 10 million IDs left stops instead of skipping, until an operator
+//! recovers it. The keys of a per-key sequence cannot skip, because their numbers should be
+//! consecutive. They are refused unless every node syncs each write or the operator has allowed
+//! unsafe keys. Neither such keys nor a restore, which can lose any number of IDs, are covered: a
+//! client only stops if it finds the row behind a watermark.
 
-pub(crate) mod checkpoint;
-pub(crate) mod gate;
-pub(crate) mod guard;
-pub(crate) mod reachability;
-pub(crate) mod read_repair;
-pub(crate) mod room;
-pub(crate) mod watch;
-pub(crate) mod worker;
+mod checkpoint;
+mod gate;
+mod guard;
+mod operation;
+mod pending;
+mod reachability;
+mod read_repair;
+mod room;
+mod watch;
+mod worker;
+
+use std::sync::Arc;
+
+use futures_util::future::join3;
+
+use self::gate::EraGate;
+use self::guard::Guard;
+use self::worker::Worker;
+use crate::evidence::Locations;
+use crate::protocol::handle::StoreHandle;
+use crate::protocol::protection::{Caller, CrashRecovery, DiskWatch, Gate, Protection, Step};
+use crate::runtime::{Clock, Entropy};
+use crate::values::SequenceName;
+
+/// The part that one store handle takes in skipping ahead.
+pub(crate) struct SkipAhead {
+    guard: Arc<Guard>,
+}
+
+impl SkipAhead {
+    pub(crate) fn new(locations: Arc<Locations>, clock: Arc<dyn Clock>) -> Self {
+        Self { guard: Arc::new(Guard::new(clock, locations)) }
+    }
+
+    /// Watches the nodes and skips after each possible loss, until the future is dropped.
+    ///
+    /// Each part is restarted by itself after a panic. Starting over as a whole would forget the
+    /// possible losses that have yet to be dealt with.
+    pub(crate) async fn run(&self, store: &StoreHandle, entropy: &Arc<dyn Entropy>) {
+        let guard = &self.guard;
+        let _running = guard.start();
+
+        let tasks = store.tasks();
+        let worker = Worker::new(store.clone(), guard.clone(), entropy.clone());
+        join3(
+            tasks.supervise("node watcher", |_| guard.watch()),
+            tasks.supervise("recovery", |start| worker.run(start)),
+            tasks.supervise("read repair", |start| read_repair::run(store, guard, start)),
+        )
+        .await;
+    }
+}
+
+impl Protection for SkipAhead {
+    fn gate(&self) -> Box<dyn Gate + '_> {
+        Box::new(EraGate::new(&self.guard))
+    }
+
+    fn enter<'a>(
+        &'a self,
+        caller: Caller<'a>,
+        name: Option<&'a SequenceName>,
+    ) -> Step<'a, Option<Box<dyn DiskWatch>>> {
+        Box::pin(operation::enter(&self.guard, caller, name))
+    }
+
+    fn crash_recovery(&self) -> Option<&dyn CrashRecovery> {
+        Some(self)
+    }
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::crashes::groups::Extent;
+use crate::crashes::Extent;
 use crate::store::{Nodes, Silence, Store};
 
 /// A node that starts or stops is briefly up without accepting clients, but not for this long.

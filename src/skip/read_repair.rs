@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::guard::Guard;
 use crate::evidence::{Kind, name_of};
 use crate::protocol::handle::StoreHandle;
 use crate::runtime::concurrent::join_all;
@@ -25,20 +26,21 @@ const BATCH: usize = 5;
 const BATCH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs until the future is dropped. Sends no request while the nodes stay as they are.
-pub(crate) async fn run(store: &StoreHandle, start: Start) {
+pub(super) async fn run(store: &StoreHandle, guard: &Guard, start: Start) {
     let Some(replicas) = store.store().replicas() else { return };
     // After a panic, all nodes count as new, because a pass may have been interrupted.
     let mut known = (start == Start::AfterPanic).then(Nodes::default);
 
     loop {
-        if let Some(nodes) = store.guard().latest_poll() {
+        // A short command would not finish the pass.
+        if let Some(nodes) = guard.latest_poll().filter(|_| store.has_follower()) {
             let known = known.get_or_insert_with(|| nodes.clone());
             if have_changed(known, &nodes) {
-                match read_store(store, replicas, &nodes).await {
+                match read_store(store, guard, replicas, &nodes).await {
                     Ok(()) => *known = nodes,
                     Err(error) => {
                         tracing::debug!(%error, "cannot read from all replicas yet");
-                        await_silent_nodes(store).await;
+                        await_silent_nodes(guard).await;
                     }
                 }
             }
@@ -48,10 +50,10 @@ pub(crate) async fn run(store: &StoreHandle, start: Start) {
 }
 
 /// Waits for the nodes that do not respond, without which another read would probably fail too.
-async fn await_silent_nodes(store: &StoreHandle) {
+async fn await_silent_nodes(guard: &Guard) {
     let end = Instant::now() + MAX_WAIT_FOR_NODES;
     let has_silent_node = |nodes: Nodes| nodes.all.values().any(Option::is_none);
-    while Instant::now() < end && store.guard().latest_poll().is_some_and(has_silent_node) {
+    while Instant::now() < end && guard.latest_poll().is_some_and(has_silent_node) {
         sleep(PAUSE).await;
     }
 }
@@ -71,6 +73,7 @@ fn have_changed(old: &Nodes, new: &Nodes) -> bool {
 /// Reads what concerns the whole store, and then each sequence until that has succeeded.
 async fn read_store(
     store: &StoreHandle,
+    guard: &Guard,
     replicas: &dyn Replicas,
     nodes: &Nodes,
 ) -> Result<(), StoreError> {
@@ -93,7 +96,7 @@ async fn read_store(
         for (name, result) in batch.into_iter().zip(results) {
             if let Err(error) = ignore_permanent(result) {
                 // After a further change, the sequences that were read need another pass.
-                if store.guard().latest_poll().is_some_and(|new| have_changed(nodes, &new)) {
+                if guard.latest_poll().is_some_and(|new| have_changed(nodes, &new)) {
                     return Err(error);
                 }
                 queue.push_back(name);
@@ -103,7 +106,7 @@ async fn read_store(
 
         if has_failed {
             next_batch = Instant::now() + PAUSE;
-            await_silent_nodes(store).await;
+            await_silent_nodes(guard).await;
         }
         sleep_until(next_batch).await;
     }

@@ -15,8 +15,9 @@ use futures_util::future::{join, try_join};
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
-use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Recorded};
+use super::guard::{Guard, Recorded};
 use super::reachability::Reachability;
+use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT};
 use crate::evidence::{Journal, Kind, name_of};
 use crate::runtime::TIMEOUT;
 use crate::store::{NodeStatus, Nodes, StoreError};
@@ -30,7 +31,7 @@ const ALERT_TIME: Duration = Duration::from_secs(60);
 impl Guard {
     /// Polls the start times of the nodes, so that the guard notices restarts. Runs until the
     /// future is dropped, but returns at once if the store has no nodes, as with SQLite.
-    pub(crate) async fn watch(&self) {
+    pub(super) async fn watch(&self) {
         let store = &self.locations.store;
         let mut previous = Nodes::default();
         let mut reachability = Reachability::default();
@@ -78,7 +79,7 @@ impl Guard {
     /// Returns the checksum of the ring that clients have recorded, if this is the first of the
     /// polls that has a ring to compare it with (S24).
     async fn read_ring(&self, nodes: &Nodes, previous: &Nodes) -> Result<Option<Uuid>, StoreError> {
-        if !self.skips() || nodes.ring.is_none() || previous.ring.is_some() {
+        if nodes.ring.is_none() || previous.ring.is_some() {
             return Ok(None);
         }
         let journal = self.locations.journal(Instant::now() + TIMEOUT);
@@ -92,11 +93,6 @@ impl Guard {
         nodes: &Nodes,
         previous: &Nodes,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
-        // A client that does not skip learns of earlier losses from its watermark store (S30).
-        if !self.skips() {
-            return Ok(BTreeMap::new());
-        }
-
         let journal = self.locations.journal(Instant::now() + TIMEOUT);
         let new = nodes.all.keys().filter(|id| !previous.all.contains_key(id));
         let recorded = journal.read_nodes(new).await?;

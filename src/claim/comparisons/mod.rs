@@ -18,9 +18,9 @@ use self::election::{Comparison, Elected, elect};
 use self::standing::{MAX_PAUSE, Standing};
 use super::reconcile;
 use crate::catalog::Catalog;
+use crate::crashes::MIN_RESTART;
 use crate::evidence::Entry;
 use crate::runtime::{ClientRng, Start, boxed, lock};
-use crate::skip::guard::MIN_RESTART;
 
 /// A client compares by itself after this many elections have led to no complete comparison.
 const MAX_ELECTIONS: u32 = 3;
@@ -51,16 +51,16 @@ enum Job {
 }
 
 impl Comparisons {
-    pub(crate) fn is_starting(&self) -> bool {
+    pub(super) fn is_starting(&self) -> bool {
         lock(&self.state).standing == Standing::Starting
     }
 
-    pub(crate) fn set_alone(&self) {
+    pub(super) fn set_alone(&self) {
         lock(&self.state).is_alone = true;
     }
 
     /// Calls for a comparison that begins after this call, because writes may have been lost.
-    pub(crate) fn require(&self) {
+    pub(super) fn require(&self) {
         self.queue(Job::Elect);
     }
 
@@ -77,7 +77,7 @@ impl Comparisons {
     }
 
     /// Updates the [standing](Standing::after_heartbeat), and returns the entry to write.
-    pub(crate) fn after_heartbeat(&self, client: Uuid, entry: Entry) -> Option<Entry> {
+    pub(super) fn after_heartbeat(&self, client: Uuid, entry: Entry) -> Option<Entry> {
         let mut state = lock(&self.state);
         let now = Instant::now();
 
@@ -98,7 +98,7 @@ impl Comparisons {
     }
 
     /// Runs the jobs until the future is dropped.
-    pub(crate) async fn run(&self, catalog: &Catalog, start: Start) {
+    pub(super) async fn run(&self, catalog: &Catalog, start: Start) {
         if start == Start::AfterPanic {
             // The interrupted job is no longer queued.
             self.require_own();

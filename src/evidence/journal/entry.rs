@@ -261,6 +261,11 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// Names the entry after the row's identity, which a revival changes. An adopted row has none.
+    pub(crate) fn name(sequence: &SequenceName, row: &Row) -> SequenceName {
+        row.created.map_or_else(|| sequence.clone(), name_of)
+    }
+
     pub(crate) fn decode(Entry { time, tag, .. }: Entry) -> Self {
         let (synced, pending) = tag.as_u64_pair();
         Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }

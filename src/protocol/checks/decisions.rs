@@ -60,7 +60,9 @@ impl Protocol {
     async fn is_in_same_store(&self, deadline: Instant) -> Result<bool, StoreError> {
         let Self { locations, state, .. } = self;
         // A declared watermark store restores its sequences in any new tables (S30).
-        if locations.claims() || !locations.has_new_tables(&state.watermarks, deadline).await? {
+        if self.protection().has_complete_evidence()
+            || !locations.has_new_tables(&state.watermarks, deadline).await?
+        {
             return Ok(true);
         }
 
@@ -169,7 +171,11 @@ impl Protocol {
         let record = async {
             self.retry_locations(retry, || journal.check_settings(Access::Read)).await?;
             let write = || journal.write(Kind::Bounds, self.name(), Entry::of_bounds(definition));
-            if self.locations.claims() { self.retry_locations(retry, write).await } else { Ok(()) }
+            if self.protection().has_complete_evidence() {
+                self.retry_locations(retry, write).await
+            } else {
+                Ok(())
+            }
         };
         record.await.map_err(Error::after_change)
     }

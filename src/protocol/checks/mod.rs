@@ -1,40 +1,38 @@
-//! Protection against lost writes: the steps before and after each write of the row.
+//! Compares a row with its *evidence*, and stops the sequence if they contradict each other.
 //!
-//! A store has one protection, and each can be read without the other:
-//!
-//! - `claim.rs`, if the store declares a watermark store. `repair.rs` then undoes a loss.
-//! - `skip.rs`, if it declares skip-ahead or `off`. `room.rs` shortens its waits.
-//!
-//! This file chooses between them, and has the step that they share: comparing the row with the
-//! *evidence*. That consists of the watermarks, which are copies of confirmed rows kept elsewhere
+//! The evidence consists of the watermarks, which are copies of confirmed rows kept elsewhere
 //! (`watermarks.rs`), and the operators' decisions, such as a drop (`decisions.rs`). If the row
-//! contradicts it, `position.rs` stops the sequence, `publish.rs` tells the other clients, and
-//! `follow/` is how they listen. If the whole store has gone back, `restore.rs` stops the other
-//! sequences too.
+//! contradicts it, `position.rs` stops the sequence, and `publish.rs` tells the other clients. If
+//! the whole store has gone back, `restore.rs` stops the other sequences too.
+//!
+//! This file has the checks of one reservation. The [`Gate`] of the store's protection decides in
+//! which order they run, and adds its own.
 
 mod decisions;
 mod flush;
 mod lost_keys;
+mod lost_writes;
 mod open;
 mod position;
 mod publish;
 mod restore;
 mod watermarks;
 
-use futures_util::future::{join3, try_join};
+use futures_util::future::{join, try_join};
 use tokio::time::Instant;
 
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 pub(crate) use self::publish::{Followers, publish};
+pub(crate) use self::restore::Loss;
 pub(super) use self::watermarks::Opened;
+use super::protection::{Gate, Ownership, Preparation, Unprotected};
 use super::{Protocol, Retry, Start, hinted};
-use crate::claim::request::Ownership;
-use crate::crashes::Era;
 use crate::error::Error;
 use crate::evidence::{Declaration, Urgency, Verdict, WatermarkReport};
 use crate::runtime::boxed;
 use crate::store::Row;
+use crate::values::LamportTimestamp;
 
 /// Why a row is moved, which decides how it is protected against a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,37 +43,22 @@ pub(super) enum Purpose {
     Operator,
 }
 
-/// The outcome of a protection's steps before the write.
-pub(crate) enum Preparation {
-    /// The write may be sent, on condition of this row.
-    Ready(Start),
-    /// Something has changed meanwhile, so the steps must be repeated from this row.
-    Repeat(Start),
-}
-
-/// The protection of one move of a row, across all of its attempts.
-pub(crate) struct Protection<'a> {
-    pub(crate) protocol: &'a Protocol,
+/// One move of a row, with the gate of the protection that its latest attempt has obeyed (S32).
+pub(super) struct Move<'a> {
     purpose: Purpose,
-    pub(crate) evidence: WatermarkReport,
-    /// The protection that the latest attempt has obeyed (S32).
-    declared: Declaration,
-    /// Used by `claim.rs`.
-    pub(crate) claims: crate::claim::gate::State,
-    /// Used by `skip.rs`: the era in which the latest attempt began, if the nodes are watched.
-    pub(crate) era: Option<Era>,
+    checks: Checks<'a>,
+    gate: Box<dyn Gate + 'a>,
 }
 
-impl<'a> Protection<'a> {
+impl<'a> Move<'a> {
     pub(super) fn new(protocol: &'a Protocol, purpose: Purpose) -> Self {
-        Self {
+        let checks = Checks {
             protocol,
-            purpose,
             evidence: WatermarkReport::default(),
+            initial: protocol.state.row().map(|row| row.timestamp),
             declared: Declaration::Off,
-            claims: crate::claim::gate::State::new(protocol.state.row()),
-            era: None,
-        }
+        };
+        Self { purpose, checks, gate: Box::new(Unprotected) }
     }
 
     /// Runs the steps before a write, and returns the row that it must be conditional on.
@@ -85,21 +68,19 @@ impl<'a> Protection<'a> {
         mut start: Start,
         retry: &mut Retry,
     ) -> Result<Start, Error> {
-        let protocol = self.protocol;
+        let protocol = self.checks.protocol;
         if self.purpose == Purpose::Operator {
             protocol.check_new_key(&start.row, retry.deadline).await?;
-            return self.check_or_repair(start, retry).await;
+            return self.checks.check_or_repair(start, retry).await;
         }
 
         loop {
-            self.declared = protocol.locations.declaration();
-            let preparation = match self.declared {
-                Declaration::Independent => self.before_claimed_write(start, retry).await?,
-                Declaration::Skip { .. } | Declaration::Off => {
-                    self.before_guarded_write(start, retry).await?
-                }
-            };
-            match preparation {
+            let declared = protocol.locations.declaration();
+            if declared != self.checks.declared {
+                self.checks.declared = declared;
+                self.gate = protocol.handle.protection_for(declared).gate();
+            }
+            match self.gate.before_write(&mut self.checks, start, retry).await? {
                 Preparation::Ready(ready) => return Ok(ready),
                 Preparation::Repeat(latest) => start = latest,
             }
@@ -116,18 +97,45 @@ impl<'a> Protection<'a> {
         deadline: Instant,
     ) -> Result<Ownership, Error> {
         if self.purpose == Purpose::Operator {
-            self.protocol.raise_watermarks(new, deadline).await?;
+            self.checks.protocol.raise_watermarks(new, deadline).await?;
             return Ok(Ownership::Owned);
         }
+        self.gate.after_write(&self.checks, old, new, deadline).await
+    }
+}
 
-        match self.declared {
-            Declaration::Independent => {
-                self.after_claimed_write(old, new, deadline).await.map_err(Error::after_change)
-            }
-            Declaration::Skip { .. } | Declaration::Off => {
-                self.after_guarded_write(new, deadline).await
-            }
+/// What one move of a row has learned, across all of its attempts.
+pub(crate) struct Checks<'a> {
+    pub(crate) protocol: &'a Protocol,
+    pub(crate) evidence: WatermarkReport,
+    /// The last known state of the row before the first attempt.
+    pub(crate) initial: Option<LamportTimestamp>,
+    /// The protection that the latest attempt has obeyed (S32).
+    declared: Declaration,
+}
+
+impl Checks<'_> {
+    /// Checks the row against the watermarks and the journal, for an attempt that makes no claim.
+    pub(crate) async fn compare_with_evidence(
+        &mut self,
+        start: Start,
+        retry: &mut Retry,
+    ) -> Result<Preparation, Error> {
+        // A note from the time of a watermark store is now outdated.
+        self.protocol.state.watermarks.forget_claimed();
+
+        self.gather_evidence(&start.row, retry).await?;
+        if self.has_new_declaration() {
+            return Ok(Preparation::Repeat(start));
         }
+
+        let start = self.check_or_repair(start, retry).await?;
+        // If an operator has declared a watermark store during that check, the row's last writer
+        // may be about to claim its range there, and must go first.
+        if self.has_new_declaration() {
+            return Ok(Preparation::Repeat(Start::known(start.row)));
+        }
+        Ok(Preparation::Ready(start))
     }
 
     /// Reads the evidence for one attempt. An earlier attempt's does not suffice, because the
@@ -203,13 +211,15 @@ impl<'a> Protection<'a> {
         row
     }
 
-    /// Reads the declaration after a write, unless that was done recently. An operator may have
-    /// chosen another protection during a slow attempt (S32).
-    pub(crate) async fn refresh_declaration(&self, deadline: Instant) -> Result<(), Error> {
+    /// Returns whether the store still has the protection that the attempt has obeyed. An operator
+    /// may have chosen another one during a slow write, so this reads the declaration unless that
+    /// was done recently (S32).
+    pub(crate) async fn confirm_declaration(&self, deadline: Instant) -> Result<bool, Error> {
         let journal = self.protocol.locations.journal(deadline);
         let check = || journal.confirm_settings();
         let checked = self.protocol.retry_locations(&mut Retry::until(deadline), check).await;
-        checked.map_err(Error::after_change)
+        checked.map_err(Error::after_change)?;
+        Ok(!self.has_new_declaration())
     }
 
     /// Returns whether the store is now known to have another protection than the attempt obeys.
@@ -222,11 +232,8 @@ impl Protocol {
     /// Sends the reads that an attempt can share if it follows at once. That attempt still makes
     /// all of its checks, and reports any failure.
     #[boxed]
-    pub(super) async fn read_ahead(&self, deadline: Instant) {
-        // A read of a declared watermark store is never shared.
-        let urgency = if self.locations.claims() { Urgency::Claimed } else { Urgency::Reservation };
+    pub(crate) async fn prefetch_evidence(&self, urgency: Urgency, deadline: Instant) {
         let watermarks = self.locations.read(&self.state.watermarks, urgency, deadline);
-        let view = self.handle.guard().await_view(deadline);
-        drop(join3(watermarks, self.decisions_for_attempt(deadline), view).await);
+        drop(join(watermarks, self.decisions_for_attempt(deadline)).await);
     }
 }

@@ -181,7 +181,7 @@ impl Protocol {
     }
 
     fn is_too_small_to_skip(&self, row: &Row) -> bool {
-        let can_lose_writes = !self.handle.guard().sync_time().is_zero();
+        let can_lose_writes = !self.protection().sync_time().is_zero();
         let obstacle = SkipObstacle::of(row, self.handle.declaration());
         can_lose_writes && matches!(obstacle, Some(SkipObstacle::TooFewIds { .. }))
     }

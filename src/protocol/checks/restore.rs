@@ -14,12 +14,11 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Suggestion;
-use crate::evidence::{Declaration, Entry, Kind};
-use crate::protocol::handle::{Restore, SequenceState, StoreHandle, StoreHandleExt as _, Witness};
+use crate::evidence::{Entry, Kind};
+use crate::protocol::handle::{Restore, SequenceState, StoreHandle, Witness};
+use crate::protocol::protection::Cause;
+use crate::runtime::boxed;
 use crate::runtime::concurrent::try_join_all;
-use crate::runtime::{Tag, boxed};
-use crate::skip::checkpoint::{MARGIN_IDS, MIN_IDS_TO_SKIP};
-use crate::skip::guard::Guard;
 use crate::store::pages::Pages;
 use crate::store::watermark::OWN_SCOPE;
 use crate::store::{
@@ -33,9 +32,9 @@ const PAGE_SIZE: u32 = 1000;
 
 /// A write that both a row and the store's own watermarks have lost.
 #[derive(Clone, Copy)]
-struct Loss {
-    watermark: DurableWatermark,
-    row: Option<Row>,
+pub(crate) struct Loss {
+    pub(crate) watermark: DurableWatermark,
+    pub(crate) row: Option<Row>,
     /// Whether the watermark is still missing, rather than published since.
     is_unpublished: bool,
 }
@@ -58,8 +57,9 @@ pub(super) struct Survey {
 /// Returns whether the sequence of `state` is of a kind that can prove a restore.
 pub(super) fn can_be_witness(handle: &StoreHandle, state: &SequenceState) -> bool {
     // A watermark store has evidence for every sequence, so each one detects its own loss.
-    let skips = matches!(handle.declaration(), Declaration::Skip { .. });
-    state.parent.is_none() && (skips || !handle.has_independent_store())
+    // The clients of a store that recovers from crashes by itself need not all use one.
+    let is_optional = handle.protection().crash_recovery().is_some();
+    state.parent.is_none() && (is_optional || !handle.has_independent_store())
 }
 
 /// Stops the other sequences for all clients if that of `state` proves a restore. Calling this
@@ -73,7 +73,8 @@ pub(super) async fn stop_all_if_restored(
     deadline: Instant,
 ) -> Result<Survey, StoreError> {
     // Ask before reading the row, or a skip could end unnoticed in between.
-    let has_skipped = handle.guard().is_released(&state.sequence);
+    let recovery = handle.protection().crash_recovery();
+    let has_skipped = recovery.is_some_and(|recovery| recovery.is_done(&state.sequence));
     let survey = Survey::of_quorum(&**handle.store(), state, deadline).await?;
 
     match examine(handle, state, &survey, has_skipped, deadline).await {
@@ -182,7 +183,6 @@ async fn examine(
     has_skipped: bool,
     deadline: Instant,
 ) -> Result<Finding, StoreError> {
-    let guard = handle.guard();
     let name = &state.sequence;
 
     let loss = match handle.store().replicas().filter(|_| quorum.loss.is_some()) {
@@ -205,16 +205,14 @@ async fn examine(
         return Ok(Finding::NotRestored);
     }
 
-    if guard.skips() && !loss.exceeds_any_crash(guard) {
-        guard.await_view(deadline).await;
-        if !has_skipped || guard.admit(Some(name)).is_err() {
-            return Ok(Finding::Undecided);
-        }
-        if loss.is_left_by_skip(stop) {
-            return Ok(Finding::NotRestored);
-        }
-    }
-    Ok(Finding::Restored(loss))
+    let Some(recovery) = handle.protection().crash_recovery() else {
+        return Ok(Finding::Restored(loss));
+    };
+    Ok(match recovery.explain(name, &loss, has_skipped, stop, deadline).await {
+        Cause::Crash => Finding::NotRestored,
+        Cause::Restore => Finding::Restored(loss),
+        Cause::Undecided => Finding::Undecided,
+    })
 }
 
 impl Survey {
@@ -298,33 +296,6 @@ impl Survey {
     /// Returns whether the store's own table had yet to reach `watermark`.
     pub(super) fn lacks(&self, watermark: DurableWatermark) -> bool {
         watermark.merge_into(&mut self.own.clone())
-    }
-}
-
-impl Loss {
-    /// Returns how far the row is behind, or `None` if it is missing.
-    fn ids(&self) -> Option<u64> {
-        let row = self.row?;
-        Some(row.definition().ids_between(row.timestamp.value, self.watermark.row.timestamp.value))
-    }
-
-    fn is_skip(&self) -> bool {
-        Tag::of(self.watermark.row.timestamp.node).recovery_time().is_some()
-    }
-
-    /// Returns whether the row has lost IDs that were issued only once they were on disk (S33).
-    fn exceeds_any_crash(&self, guard: &Guard) -> bool {
-        guard.skips() && !self.is_skip() && self.ids().is_some_and(|ids| ids > MARGIN_IDS)
-    }
-
-    /// Returns whether a crash can leave this loss behind, although the other sequences have
-    /// skipped (S25). `stop` is the sequence's open margin entry.
-    fn is_left_by_skip(&self, stop: Option<Entry>) -> bool {
-        let Some((row, ids)) = self.row.zip(self.ids()) else { return false };
-
-        let is_too_small = row.definition().remaining(row.timestamp.value) < MIN_IDS_TO_SKIP;
-        let was_refused = is_too_small && stop.is_some_and(|entry| entry.tag.is_nil());
-        (was_refused && ids <= MARGIN_IDS) || (self.is_skip() && ids < MARGIN_IDS)
     }
 }
 

@@ -91,7 +91,11 @@ impl Inbox {
         let lost =
             self.seen.notices.iter().filter(|old| !keys.contains(&(old.kind, &old.sequence)));
         // S29: no other client can reserve a claimed range again.
-        let reason = if store.locations().claims() { Reason::Suspicion } else { Reason::Loss };
+        let reason = if store.protection().has_complete_evidence() {
+            Reason::Suspicion
+        } else {
+            Reason::Loss
+        };
         posted.chain(lost.map(|old| (old.sequence.clone(), reason))).collect()
     }
 }

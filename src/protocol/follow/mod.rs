@@ -2,7 +2,7 @@
 //!
 //! `inbox.rs` finds new notices, `audit.rs` finds losses that no client has reported, and
 //! `check.rs` discards buffered IDs, stops or resumes. `recheck.rs` ends the stops that have
-//! outlasted their cause, and `read_repair.rs` brings stale replicas up to date.
+//! outlasted their cause.
 
 mod audit;
 mod check;
@@ -14,7 +14,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -24,8 +23,8 @@ use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
 use self::recheck::Recheck;
 use super::handle::StoreHandle;
+use super::protection::CrashRecovery;
 use crate::runtime::{Entropy, OsEntropy, Start, boxed};
-use crate::skip::read_repair;
 use crate::values::SequenceName;
 
 /// The timeout of a routine read. It is short, so that a stalled node delays only one round.
@@ -95,9 +94,7 @@ impl Follower {
         let tasks = store.tasks();
         let follower = &Mutex::new(self);
         let follow = |start| async move { follower.lock().await.follow(start).await };
-        let read_repair = |start| read_repair::run(&store, start);
-        join(tasks.supervise("follower", follow), tasks.supervise("read repair", read_repair))
-            .await;
+        tasks.supervise("follower", follow).await;
     }
 
     async fn follow(&mut self, start: Start) {
@@ -128,7 +125,7 @@ impl Follower {
         self.recheck.run(&self.store, &self.entropy).await;
 
         // S25: the skip repairs the rows that a crash has set back, so they need not stop.
-        if self.store.guard().may_skip_soon() {
+        if self.store.protection().crash_recovery().is_some_and(CrashRecovery::may_be_due) {
             return changed;
         }
 

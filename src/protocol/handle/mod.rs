@@ -32,18 +32,17 @@ pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
 pub(crate) use self::sequence_state::{SequenceState, WriteOrder};
-pub(crate) use self::task::Recover;
 use self::task::Task;
 pub use self::task::tasks_of;
 pub use self::volume::{Space, Volume};
 pub(crate) use self::witness::{Restore, Witness};
+use super::protection::{Protection, Protections, Unprotected};
 use crate::error::Error;
 use crate::evidence::{
-    Access, Locations, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
-    hidden_cluster,
+    Access, Declaration, Locations, WatermarkFailure, WatermarkKind, WatermarkOptions,
+    WatermarkOrigin, hidden_cluster,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed, deadline, lock};
-use crate::skip::guard::Guard;
 use crate::store::{Checked, Nodes, Row, Store, StoreError, StoreFuture, check_wrapped};
 use crate::values::SequenceName;
 
@@ -76,10 +75,11 @@ struct Inner {
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
     id_columns: IdColumns,
-    guard: Guard,
+    protections: Box<dyn Protections>,
     recoveries: Recoveries,
     restore: Mutex<Restore>,
-    recover: Recover,
+    /// Each follower that takes part in the protection holds a clone.
+    followers: Arc<()>,
     tasks: Tasks,
     health: sync::Mutex<Health>,
     background_slots: [Semaphore; 2],
@@ -96,7 +96,7 @@ impl StoreHandle {
             clock,
             WatermarkOptions::default(),
             IdColumns::default(),
-            |_, _| Box::pin(async {}),
+            |_, _| Box::new(Unprotected),
         )
     }
 
@@ -104,14 +104,19 @@ impl StoreHandle {
     /// locations. Generators already opened through `self` are unaffected.
     #[must_use]
     pub fn with_watermarks(&self, options: WatermarkOptions) -> Self {
-        let columns = self.0.id_columns.clone();
-        Self::build(self.store().clone(), self.clock().clone(), options, columns, self.0.recover)
+        self.renew(options, self.0.id_columns.clone())
     }
 
     /// Returns a new handle to the same store, which reads `columns` before it creates a sequence.
     pub(crate) fn with_id_columns(&self, columns: IdColumns) -> Self {
-        let options = self.0.locations.options();
-        Self::build(self.store().clone(), self.clock().clone(), options, columns, self.0.recover)
+        self.renew(self.0.locations.options(), columns)
+    }
+
+    fn renew(&self, options: WatermarkOptions, columns: IdColumns) -> Self {
+        let store = self.store().clone();
+        Self::build(store, self.clock().clone(), options, columns, |locations, clock| {
+            self.0.protections.renew(locations, clock)
+        })
     }
 
     pub(crate) fn id_columns(&self) -> &[(SequenceName, String)] {
@@ -131,14 +136,13 @@ impl StoreHandle {
         self.with_watermarks(self.0.locations.options().with_optional_hosts())
     }
 
-    /// Creates a handle without contacting the store. `recover` is the body of the background task
-    /// for automatic recovery, which a higher layer supplies.
+    /// Creates a handle without contacting the store.
     pub(crate) fn build(
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
         options: WatermarkOptions,
         id_columns: IdColumns,
-        recover: Recover,
+        protections: impl FnOnce(&Arc<Locations>, &Arc<dyn Clock>) -> Box<dyn Protections>,
     ) -> Self {
         let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
@@ -154,12 +158,12 @@ impl StoreHandle {
                 states: sync::Mutex::default(),
                 watches: sync::Mutex::default(),
                 records,
-                guard: Guard::new(clock.clone(), locations.clone()),
+                protections: protections(&locations, &clock),
                 locations,
                 id_columns,
                 recoveries: Recoveries::new(clock.clone()),
                 restore: Mutex::default(),
-                recover,
+                followers: Arc::default(),
                 tasks,
                 health: sync::Mutex::default(),
                 // Idle sequences and those in use have separate slots.
@@ -237,8 +241,13 @@ impl StoreHandle {
         &self.0.locations
     }
 
-    pub(crate) fn guard(&self) -> &Guard {
-        &self.0.guard
+    /// Returns the protection that the store declares, as far as this handle knows (S32).
+    pub(crate) fn protection(&self) -> &dyn Protection {
+        self.protection_for(self.0.locations.declaration())
+    }
+
+    pub(super) fn protection_for(&self, declaration: Declaration) -> &dyn Protection {
+        self.0.protections.get(declaration)
     }
 
     pub(crate) fn tasks(&self) -> &Tasks {
@@ -300,7 +309,7 @@ impl StoreHandle {
             Err(error) if error.is_data_loss() && self.has_independent_store() => {
                 // This reads the store's declaration, which says whether ranges are claimed.
                 self.locations().journal(deadline).check_settings(Access::Read).await?;
-                if !self.locations().claims() {
+                if !self.protection().has_complete_evidence() {
                     return Err(error);
                 }
             }

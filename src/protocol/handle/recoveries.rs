@@ -107,7 +107,7 @@ impl Recoveries {
         recovered.insert(name.clone(), AutoRecovered { sequence, at, skipped, count });
     }
 
-    pub(super) fn recovered(&self) -> Vec<AutoRecovered> {
+    pub(crate) fn recovered(&self) -> Vec<AutoRecovered> {
         lock(&self.state).recovered.values().cloned().collect()
     }
 }

@@ -1,17 +1,13 @@
-//! The task that recovers for a store handle, and ends with the handle's last clone.
+//! The task that runs the protection of a store handle, and ends with the handle's last clone.
 
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::oneshot;
 
 use super::StoreHandle;
-use crate::runtime::{BoxFuture, Entropy, Tasks, lock};
-use crate::skip::guard::Guard;
+use crate::runtime::{Entropy, Tasks, lock};
 
 const NAME: &str = "protection";
-
-/// The body of the task, which a higher layer supplies when it creates the handle.
-pub(crate) type Recover = fn(StoreHandle, Arc<dyn Entropy>) -> BoxFuture<'static, ()>;
 
 /// Dropping the sender ends the task. It is absent from the task's own clones of the handle.
 #[derive(Clone)]
@@ -24,16 +20,17 @@ impl Task {
 }
 
 impl StoreHandle {
-    /// Returns the guard, and makes it watch the nodes if the store requires that (S32).
-    pub(crate) fn active_guard(&self, entropy: &Arc<dyn Entropy>) -> &Guard {
-        if self.guard().skips() {
-            self.start_recovery(entropy);
-        }
-        self.guard()
+    /// Marks the handle as that of a long-running client, until the result is dropped.
+    pub(crate) fn add_follower(&self) -> Arc<()> {
+        self.0.followers.clone()
+    }
+
+    pub(crate) fn has_follower(&self) -> bool {
+        Arc::strong_count(&self.0.followers) > 1
     }
 
     /// Starts the task, unless it is running. One that has lost its runtime is started again.
-    pub(crate) fn start_recovery(&self, entropy: &Arc<dyn Entropy>) {
+    pub(crate) fn start_background_work(&self, entropy: &Arc<dyn Entropy>) {
         let Self(_, Task(Some(sender))) = self else { return };
         let mut sender = lock(sender);
         let is_running = !sender.is_closed();
@@ -46,8 +43,8 @@ impl StoreHandle {
         let store = Self(self.0.clone(), Task(None));
         let entropy = entropy.clone();
         let task = async move {
-            let recover = |_| (store.0.recover)(store.clone(), entropy.clone());
-            store.tasks().supervise(NAME, recover).await;
+            let run = |_| store.0.protections.run(store.clone(), entropy.clone());
+            store.tasks().supervise(NAME, run).await;
         };
         self.tasks().spawn_until(NAME, dropped, Box::pin(task));
     }

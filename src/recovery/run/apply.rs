@@ -106,15 +106,15 @@ impl<I: Input> RecoveryRun<I> {
     /// The skip runs only after the recovery, because moving the rows earlier would hide a restore.
     pub(super) async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
+        let is_unwatched = || catalog.store.protection().crash_recovery().is_none();
         let entered = match admission::enter_if_declared(&catalog).await {
             // The store is not known to skip, and the operator has accepted unreadable sources.
-            Err(_) if self.options.ignore_unreadable && !catalog.store.guard().skips() => {
+            Err(_) if self.options.ignore_unreadable && is_unwatched() => {
                 return Ok(());
             }
             entered => entered.map_err(Error::after_change)?,
         };
-        let store_skips = entered.era.is_some();
-        if !store_skips {
+        if !entered.is_watched() {
             return Ok(());
         }
 

@@ -12,11 +12,11 @@ use super::candidate::Candidate;
 use super::{Input, Proposal, RecoveryRun, Timeouts};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
+use crate::protocol::pacing::MARGIN_IDS;
 use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::options::Completeness::Incomplete;
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
-use crate::skip::checkpoint::MARGIN_IDS;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 

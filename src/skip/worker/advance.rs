@@ -6,17 +6,17 @@
 //!
 //! Planning uses a fresh store handle, because a stop is permanent on the client's own.
 
-use super::{Automatic, Outcome, keep_dropped, objection};
-use crate::catalog::Catalog;
+use super::{Outcome, Worker};
+use crate::catalog::{Catalog, dropping};
 use crate::crashes::Losses;
 use crate::error::Error;
-use crate::evidence::{FoundWatermark, Journal};
+use crate::evidence::{FoundWatermark, Journal, Verdict};
+use crate::protocol::pacing::{MARGIN_IDS, MIN_IDS_TO_SKIP};
 use crate::protocol::{Followers, publish};
 use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
 use crate::runtime::{Tag, deadline};
-use crate::skip::checkpoint::{MARGIN_IDS, MIN_IDS_TO_SKIP};
 use crate::store::{DurableWatermark, Row};
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -58,7 +58,7 @@ impl Margin {
     }
 }
 
-impl Automatic {
+impl Worker {
     /// Advances a sequence by the margin, past the IDs that a crash may have lost, unless another
     /// client has done so since the latest loss. If skipping is unsafe, publishes the evidence and
     /// returns a refusal.
@@ -156,7 +156,7 @@ impl Automatic {
         let value = row.timestamp.value;
 
         // A row behind a value that was on disk has been restored, and may have lost much more.
-        let synced = self.guard().synced(name)?;
+        let synced = self.guard.synced(name)?;
         if definition.is_beyond(synced, value) {
             return None;
         }
@@ -275,4 +275,33 @@ fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
         }
     }
     writes
+}
+
+/// Returns why a plan must not be applied without an operator, if there is such a reason.
+fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
+    let mut unreadable = plan.evidence.unreadable.iter();
+    if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
+        return Err(Error::Unavailable {
+            location: catalog.store.location_arc().clone(),
+            waited: catalog.timeout,
+            source: Some(source.error.clone()),
+        });
+    }
+
+    Ok(match plan.evidence.verdict() {
+        // Only an operator knows which evidence is missing, or whether a clone was dropped.
+        Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
+        Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
+        _ => plan.blockers.first().map(ToString::to_string),
+    })
+}
+
+/// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
+async fn keep_dropped(catalog: &Catalog, plan: &Plan) -> Result<bool, Error> {
+    match plan.evidence.verdict() {
+        Verdict::DropLost => {
+            dropping::repeat_drop(catalog, &plan.evidence.name, dropping::Clones::Exclude).await
+        }
+        verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
+    }
 }

@@ -1,13 +1,12 @@
-//! Recovers the sequences of a store handle without an operator (S25, S30).
+//! Skips the sequences after each possible loss, and releases them in the guard (S25).
 //!
-//! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
-//! sequence, this file decides when, and `schedule.rs` in which order. A sequence that cannot be
-//! recovered is stopped.
+//! `advance.rs` plans and applies the skip of one sequence, this file decides when, and
+//! `schedule.rs` in which order. `progress.rs` shares the result with other clients. A sequence that
+//! cannot skip is stopped.
 //!
-//! The *guard* polls the nodes. After restarts that may have lost writes (`Losses`), it begins a
-//! new *era*, and pauses each sequence until this file *releases* it. With `Method::Skip`, the
-//! sequence first *skips* a *margin* of IDs. A *stop* differs from that pause: a client has found
-//! something wrong with the sequence itself. `recovery/mod.rs` defines the other terms.
+//! After restarts that may have lost writes (`Losses`), the guard pauses each affected sequence
+//! until this file *releases* it. A *stop* differs from that pause: a client has found something
+//! wrong with the sequence itself.
 
 mod advance;
 mod progress;
@@ -21,16 +20,16 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::guard::{Guard, Method, POLL_TIMEOUT, TICK};
-use crate::catalog::{Catalog, admission, disk, dropping, inventory};
-use crate::claim::resume as evidence;
-use crate::crashes::{Era, Losses};
+use super::guard::{Guard, TICK};
+use super::operation::await_disk;
+use crate::catalog::{Catalog, disk, inventory};
+use crate::crashes::{Era, Losses, POLL_TIMEOUT};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Entry, Verdict};
+use crate::evidence::Entry;
 use crate::protocol::handle::{Recoveries, StoreHandle, StoreHandleExt as _};
 use crate::protocol::resume_recovered;
-use crate::recovery::{Plan, apply};
-use crate::runtime::{Entropy, Tag};
+use crate::recovery::apply;
+use crate::runtime::{Entropy, Start, lock};
 use crate::store::{Listed, NoticeKind};
 use crate::values::SequenceName;
 
@@ -38,10 +37,10 @@ use crate::values::SequenceName;
 const ATTEMPTS: u32 = 4;
 
 /// What the recovery of one sequence has done.
-pub(crate) enum Outcome {
+enum Outcome {
     /// Nothing had to move. The row may show another client's skip that is not yet on disk.
     Kept { is_synced: bool },
-    /// The method does not apply to the sequence.
+    /// Skipping does not apply to the sequence.
     Ignored,
     /// There is no row to skip.
     Missing,
@@ -51,29 +50,30 @@ pub(crate) enum Outcome {
     Refused(String),
 }
 
-/// The automatic recovery of one store handle.
-pub(crate) struct Automatic {
-    pub(crate) store: StoreHandle,
+/// The skips of one store handle.
+pub(super) struct Worker {
+    store: StoreHandle,
+    guard: Arc<Guard>,
     entropy: Arc<dyn Entropy>,
-    pub(crate) method: Method,
     /// The sequences that are being recovered.
-    pub(crate) active: Mutex<BTreeSet<SequenceName>>,
+    active: Mutex<BTreeSet<SequenceName>>,
 }
 
-impl Automatic {
-    pub(crate) fn new(store: StoreHandle, entropy: Arc<dyn Entropy>, method: Method) -> Self {
-        Self { store, entropy, method, active: Mutex::default() }
-    }
-
-    pub(crate) fn guard(&self) -> &Guard {
-        self.store.guard()
+impl Worker {
+    pub(super) fn new(store: StoreHandle, guard: Arc<Guard>, entropy: Arc<dyn Entropy>) -> Self {
+        Self { store, guard, entropy, active: Mutex::default() }
     }
 
     fn queue(&self) -> &Recoveries {
         self.store.recoveries()
     }
 
-    pub(crate) async fn work(&self) {
+    /// Works until the future is dropped.
+    pub(super) async fn run(&self, start: Start) {
+        if start == Start::AfterPanic {
+            // The interrupted recoveries are no longer active.
+            lock(&self.active).clear();
+        }
         join(self.serve_callers(), self.sweep_when_due()).await;
     }
 
@@ -81,15 +81,11 @@ impl Automatic {
         let mut saved = BTreeMap::new();
 
         loop {
-            if let Some(losses) = self.guard().losses() {
-                let result = match self.method {
-                    Method::Skip => self.skip_if_due(&losses, &mut saved).await,
-                    // S31: reconciliation examines the sequences that have not stopped.
-                    Method::Claims => self.sweep(self.queue().due(), &losses).await,
-                };
+            if let Some(losses) = self.guard.losses() {
+                let result = self.skip_if_due(&losses, &mut saved).await;
 
                 // Callers would otherwise blame the cluster for an unwritable directory.
-                self.guard().set_obstacle(match &result {
+                self.guard.set_obstacle(match &result {
                     Err(Error::Refused { source, .. }) if source.is_in_directory() => {
                         Some(source.clone())
                     }
@@ -101,7 +97,7 @@ impl Automatic {
                     sleep(5 * TICK).await;
                 }
             }
-            self.guard().changed().await;
+            self.guard.changed().await;
         }
     }
 
@@ -113,13 +109,13 @@ impl Automatic {
     ) -> Result<(), Error> {
         if losses.count == 0 {
             self.save_nodes(losses, saved).await?;
-            self.guard().release_all(losses);
-        } else if !self.guard().is_settled(losses) {
+            self.guard.release_all(losses);
+        } else if !self.guard.is_settled(losses) {
             self.skip_all(losses).await?;
         }
 
         // The nodes may have restarted again, so that `losses` is outdated by now (S25).
-        if !self.guard().is_settled(losses) || self.guard().may_skip_soon() {
+        if !self.guard.is_settled(losses) || self.guard.may_skip_soon() {
             return Ok(());
         }
         self.save_nodes(losses, saved).await?;
@@ -137,16 +133,15 @@ impl Automatic {
 
         let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
         skipped.and(others)?;
-        self.guard().release_all(losses);
+        self.guard.release_all(losses);
         Ok(())
     }
 
     fn must_skip(&self, name: &SequenceName, losses: &Losses) -> bool {
-        self.method == Method::Skip && losses.count > 0 && !self.guard().is_released(name)
+        losses.count > 0 && !self.guard.is_released(name)
     }
 
-    /// Recovers one sequence by the handle's method, and lets its generators resume if that
-    /// succeeds.
+    /// Recovers one sequence, and lets its generators resume if that succeeds.
     ///
     /// `permit` limits the number of concurrent recoveries. It is released before a wait for the
     /// disk, so that other sequences can proceed meanwhile.
@@ -160,26 +155,14 @@ impl Automatic {
         let must_skip = self.must_skip(name, losses);
         let was_stopped = self.queue().is_due(name);
 
-        if self.method == Method::Claims {
-            // A watermark store knows every reservation, so the row only has to catch up with it.
-            let catalog = self.catalog();
-            let outcome =
-                self.retry_or_refuse(|is_last| evidence::recover(&catalog, name, is_last)).await?;
-            self.report(name, &outcome);
-
-            // A sequence that was found healthy may have stopped since. Concluding would remove
-            // that stop from the queue before it has been examined.
-            if was_stopped || !matches!(outcome, Outcome::Kept { .. }) {
-                self.conclude(name, outcome).await;
-            }
-        } else if must_skip && !self.guard().is_outdated(losses.era) {
+        if must_skip && !self.guard.is_outdated(losses.era) {
             // The sequence has yet to skip for `losses`, and no later crash has made that
             // pointless.
             self.check_replicas_respond(losses)?;
 
             // A new client continues the work of earlier ones at the cost of one read each.
             if self.store.tracked(name).is_none() && self.has_recorded_skip(name, losses).await? {
-                self.guard().release(losses, std::slice::from_ref(name));
+                self.guard.release(losses, std::slice::from_ref(name));
                 return Ok(());
             }
 
@@ -190,7 +173,7 @@ impl Automatic {
             self.report(name, &outcome);
             drop(permit);
             self.release(name, outcome, losses).await?;
-        } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
+        } else if was_stopped && self.guard.is_current(losses.era).unwrap_or(false) {
             // No new crash explains this stop, so the margin may not cover its cause. The sequence
             // is recovered only if all that it has lost is an earlier skip.
             let outcome = self.retry_or_refuse(|_| self.pass_lost_skip(name)).await?;
@@ -208,7 +191,7 @@ impl Automatic {
     /// Fails while silent replicas may hide a further loss of the row that `losses` concern (S24).
     fn check_replicas_respond(&self, losses: &Losses) -> Result<(), Error> {
         let location = self.store.location_arc().clone();
-        let checked = self.guard().is_current(losses.era).map(drop);
+        let checked = self.guard.is_current(losses.era).map(drop);
         checked.map_err(|error| Error::from_read_error(location, POLL_TIMEOUT, error))
     }
 
@@ -238,7 +221,7 @@ impl Automatic {
                 }
 
                 // The cluster may have crashed again, so the sequence must wait for the next skip.
-                if self.guard().is_outdated(losses.era) {
+                if self.guard.is_outdated(losses.era) {
                     return Ok(());
                 }
                 // The next reservation overwrites the UUID by which other clients recognize the
@@ -249,7 +232,7 @@ impl Automatic {
 
         // A crash during the wait may not have been noticed yet. Releasing is still safe, because
         // each reservation checks the nodes itself.
-        if self.guard().release(losses, names) {
+        if self.guard.release(losses, names) {
             self.conclude(name, outcome).await;
         }
         Ok(())
@@ -257,23 +240,21 @@ impl Automatic {
 
     /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
     async fn wait_for_sync(&self, era: Era, names: &[SequenceName]) {
-        while admission::await_disk(&self.catalog(), era, names.to_vec()).await.is_err()
-            && !self.guard().is_outdated(era)
+        while await_disk(&self.guard, &self.catalog(), era, names.to_vec()).await.is_err()
+            && !self.guard.is_outdated(era)
         {
             sleep(TICK).await;
         }
     }
 
     /// Returns a catalog whose writes show that they belong to an automatic recovery.
-    pub(crate) fn catalog(&self) -> Catalog {
+    fn catalog(&self) -> Catalog {
         self.catalog_at(0)
     }
 
     /// Like [`catalog`](Self::catalog), but the writes also name the `time` of a restart.
     fn catalog_at(&self, time: i64) -> Catalog {
-        let entropy = self.entropy.clone();
-        let automatic = Some(Tag::of_recovery(time));
-        Catalog { entropy, automatic, ..Catalog::new(&self.store) }
+        Catalog::automatic(&self.store, &self.entropy, time)
     }
 
     /// Returns the sequences that are not dropped. The others issue no IDs, and so need no skip.
@@ -302,30 +283,26 @@ impl Automatic {
         attempt: impl Fn(bool) -> F,
     ) -> Result<Outcome, Error> {
         let mut attempts = 1;
-        let outcome = loop {
+        loop {
             match Box::pin(attempt(attempts == ATTEMPTS)).await {
                 Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
                 Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
                 // This says nothing about the sequence: `lseq init` may be creating the tables.
-                Err(error @ Error::Refused { .. }) if self.method == Method::Skip => {
-                    return Err(error);
-                }
-                Err(Error::RecoveryBlocked { reason, .. }) => break Outcome::Refused(reason),
-                Err(error) => break Outcome::Refused(error.to_string()),
-                Ok(outcome) => break outcome,
+                Err(error @ Error::Refused { .. }) => return Err(error),
+                Err(Error::RecoveryBlocked { reason, .. }) => return Ok(Outcome::Refused(reason)),
+                Err(error) => return Ok(Outcome::Refused(error.to_string())),
+                Ok(outcome) => return Ok(outcome),
             }
             attempts += 1;
-        };
-
-        Ok(outcome)
+        }
     }
 
     /// Stops a sequence that cannot skip, for all clients. Fails instead if the cluster may have
     /// crashed again, because that may have caused the refusal, and the next skip deals with it.
     async fn stop(&self, name: &SequenceName, losses: &Losses) -> Result<(), Error> {
-        self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
+        self.guard.await_view(Instant::now() + POLL_TIMEOUT).await;
         // An error means that no recent poll rules out such a crash, so it counts as one.
-        if !self.guard().is_current(losses.era.for_all_rows()).unwrap_or(false) {
+        if !self.guard.is_current(losses.era.for_all_rows()).unwrap_or(false) {
             return Err(disk::not_on_disk(&self.catalog()));
         }
         apply::stop(&self.catalog(), name).await
@@ -365,34 +342,5 @@ impl Automatic {
             drop(self.catalog().post(NoticeKind::Change, name).await);
         }
         self.queue().finish(name);
-    }
-}
-
-/// Returns why a plan must not be applied without an operator, if there is such a reason.
-pub(crate) fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
-    let mut unreadable = plan.evidence.unreadable.iter();
-    if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
-        return Err(Error::Unavailable {
-            location: catalog.store.location_arc().clone(),
-            waited: catalog.timeout,
-            source: Some(source.error.clone()),
-        });
-    }
-
-    Ok(match plan.evidence.verdict() {
-        // Only an operator knows which evidence is missing, or whether a clone was dropped.
-        Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
-        Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
-        _ => plan.blockers.first().map(ToString::to_string),
-    })
-}
-
-/// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
-pub(crate) async fn keep_dropped(catalog: &Catalog, plan: &Plan) -> Result<bool, Error> {
-    match plan.evidence.verdict() {
-        Verdict::DropLost => {
-            dropping::repeat_drop(catalog, &plan.evidence.name, dropping::Clones::Exclude).await
-        }
-        verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
     }
 }

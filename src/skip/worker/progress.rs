@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-use super::Automatic;
+use super::Worker;
 use super::advance::shows_skip;
 use crate::crashes::Losses;
 use crate::error::Error;
@@ -13,7 +13,7 @@ use crate::runtime::concurrent::try_join_all;
 use crate::store::NodeStatus;
 use crate::values::SequenceName;
 
-impl Automatic {
+impl Worker {
     /// Returns whether a client has recorded the sequence, or all of them, as dealt with.
     pub(super) async fn was_recovered_elsewhere(
         &self,
@@ -46,7 +46,7 @@ impl Automatic {
     /// Returns whether the row shows a skip for `losses` that is already on disk. Commands that are
     /// too short to wait for the disks can then finish each other's skips.
     pub(super) async fn is_skip_on_disk(&self, name: &SequenceName, losses: &Losses) -> bool {
-        if self.guard().max_wait().is_zero() {
+        if self.guard.max_wait().is_zero() {
             // No checkpoints are kept.
             return false;
         }
@@ -54,7 +54,7 @@ impl Automatic {
         let catalog = self.catalog();
         let read = catalog.retry(&|until| self.store.store().read(name, until)).await;
         let Ok(Some(row)) = read else { return false };
-        shows_skip(&row, losses) && self.guard().is_on_disk(losses.era, name, &row).await
+        shows_skip(&row, losses) && self.guard.is_on_disk(losses.era, name, &row).await
     }
 
     /// Returns whether the journal has the current start time of each of `nodes`.
@@ -95,7 +95,7 @@ impl Automatic {
         let Some(checksum) = losses.new_ring else { return Ok(()) };
         let name = Kind::Ring.name();
         self.catalog().with_journal(|journal| journal.open(Kind::Ring, &name, checksum)).await?;
-        self.guard().set_recorded_ring(checksum);
+        self.guard.set_recorded_ring(checksum);
         Ok(())
     }
 

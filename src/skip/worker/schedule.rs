@@ -11,7 +11,7 @@ use std::sync::Mutex;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::Semaphore;
 
-use super::Automatic;
+use super::Worker;
 use crate::crashes::Losses;
 use crate::error::Error;
 use crate::runtime::{ClientRng, lock};
@@ -20,20 +20,20 @@ use crate::values::SequenceName;
 /// How many sequences a sweep examines at a time. Callers get as many again.
 const CONCURRENCY: usize = 8;
 
-impl Automatic {
+impl Worker {
     /// Recovers the sequences that callers wait for, until the future is dropped.
     pub(super) async fn serve_callers(&self) {
         let permits = &Semaphore::new(CONCURRENCY);
         let requests = stream::repeat(()).then(|()| async {
             let permit = permits.acquire().await.ok();
             loop {
-                while let Some((name, losses)) = self.guard().take_wanted() {
+                while let Some((name, losses)) = self.guard.take_wanted() {
                     let is_due = self.must_skip(&name, &losses) || self.queue().is_due(&name);
                     if is_due && lock(&self.active).insert(name.clone()) {
                         return (name, losses, permit);
                     }
                 }
-                self.guard().changed().await;
+                self.guard.changed().await;
             }
         });
 
@@ -73,7 +73,7 @@ impl Automatic {
                 // Give up the permit, so that the wait does not hold up other sequences.
                 while !lock(&self.active).insert(name.clone()) {
                     permit = None;
-                    self.guard().changed().await;
+                    self.guard.changed().await;
                 }
 
                 let result = self.recover(&name, losses, permit).await;

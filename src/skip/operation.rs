@@ -1,0 +1,153 @@
+//! The steps around an operation of a command, such as a creation, an advance or a drop (S25, S33).
+//!
+//! The operation waits until the guard *admits* it, and remembers the era. Each later wait for the
+//! disks fails if a crash has ended that era.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::checkpoint::NotOnDisk;
+use super::guard::Guard;
+use crate::catalog::disk::not_on_disk;
+use crate::catalog::{CONCURRENT_READS, Catalog};
+use crate::crashes::{Era, Losses};
+use crate::error::Error;
+use crate::protocol::protection::{Caller, DiskWatch, Step};
+use crate::runtime::concurrent::try_join_limited;
+use crate::runtime::{self, BoxFuture, boxed};
+use crate::store::Row;
+use crate::values::SequenceName;
+
+/// How long a command works on the skips of other sequences, at least, before it reserves.
+const TIME_FOR_OTHERS: Duration = Duration::from_secs(2);
+
+/// An operation that began when no skip was due.
+struct Admitted {
+    guard: Arc<Guard>,
+    catalog: Catalog,
+    era: Era,
+    delay: Duration,
+}
+
+/// Waits until the sequence `name`, or else every sequence, has skipped past the writes that a
+/// crash may have lost. Returns `None` if the store has meanwhile got another protection.
+pub(super) async fn enter(
+    guard: &Arc<Guard>,
+    Caller { store, entropy, timeout }: Caller<'_>,
+    name: Option<&SequenceName>,
+) -> Result<Option<Box<dyn DiskWatch>>, Error> {
+    let began = Instant::now();
+    let mut skip_began = None::<Instant>;
+
+    loop {
+        store.start_background_work(entropy);
+        let error = match guard.admit(name) {
+            Ok(None) => return Ok(None),
+            Ok(Some(era)) => {
+                let catalog = Catalog { entropy: entropy.clone(), timeout, ..Catalog::new(store) };
+                let delay = skip_began.map_or(Duration::ZERO, |since| since.elapsed());
+                return Ok(Some(Box::new(Admitted { guard: guard.clone(), catalog, era, delay })));
+            }
+            Err(error) => error,
+        };
+
+        let is_skip_due = |losses: Losses| match name {
+            _ if losses.count == 0 => false,
+            Some(name) => !guard.is_released(name),
+            None => !guard.is_settled(&losses),
+        };
+        if skip_began.is_none() && guard.losses().is_some_and(is_skip_due) {
+            skip_began = Some(Instant::now());
+            tracing::warn!(
+                target: "lamport_seq::watermarks", wait_seconds = guard.sync_time().as_secs(),
+                "the cluster may have lost writes in a restart; waiting until its sequences \
+                 have skipped ahead, and that is on disk"
+            );
+        }
+
+        // A skip waits for the disks, so it gets time of its own.
+        let skip_time = if skip_began.is_some() { 2 * guard.max_wait() } else { Duration::ZERO };
+        let limit = timeout + skip_time;
+        if !error.is_transient() || began.elapsed() >= limit {
+            return Err(Error::from_read_error(store.location_arc().clone(), limit, error));
+        }
+        guard.changed().await;
+    }
+}
+
+impl DiskWatch for Admitted {
+    fn delay(&self) -> Duration {
+        self.delay
+    }
+
+    fn await_all(&self, names: Vec<SequenceName>) -> Step<'_, ()> {
+        await_disk(&self.guard, &self.catalog, self.era, names)
+    }
+
+    /// The wait has a task of its own, so that callers with a shorter timeout do not start it over
+    /// forever.
+    fn await_creation<'a>(&'a self, name: &'a SequenceName, row: Row) -> Step<'a, ()> {
+        let guard = self.guard.clone();
+        let catalog = self.catalog.clone();
+        let era = self.era;
+        let name = name.clone();
+
+        let deadline = Instant::now() + catalog.timeout + guard.max_wait();
+        let wait = async move {
+            let awaited = guard.await_creation(era, &name, &row).await;
+            awaited.map_err(|NotOnDisk| not_on_disk(&catalog))
+        };
+        Box::pin(runtime::detached(self.catalog.store.location_arc(), deadline, wait))
+    }
+
+    fn cover<'a>(&'a self, name: &'a SequenceName) -> Step<'a, Row> {
+        let Self { guard, catalog, era, .. } = self;
+        Box::pin(async move {
+            let row = catalog.retry(&|until| catalog.store.store().read(name, until)).await;
+            let row = row.map_err(Error::after_change)?.ok_or_else(|| not_on_disk(catalog))?;
+
+            self.await_creation(name, row).await?;
+            guard.cover(*era, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
+            if guard.is_outdated(*era) { Err(not_on_disk(catalog)) } else { Ok(row) }
+        })
+    }
+
+    fn await_other_sequences(&self) -> BoxFuture<'_, ()> {
+        let guard = &self.guard;
+        // The skips cannot end while the replicas of some rows do not respond.
+        let can_finish = |losses: Losses| losses.is_complete && !guard.is_settled(&losses);
+        let all = async move {
+            while guard.losses().is_some_and(can_finish) {
+                guard.changed().await;
+            }
+        };
+        Box::pin(async { drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), all).await) })
+    }
+}
+
+/// Waits until the writes so far are on disk, and records that for these sequences (S33).
+#[boxed]
+pub(super) async fn await_disk(
+    guard: &Guard,
+    catalog: &Catalog,
+    era: Era,
+    mut names: Vec<SequenceName>,
+) -> Result<(), Error> {
+    if guard.max_wait().is_zero() {
+        names.clear();
+    }
+
+    let reads = names.into_iter().map(|name| async move {
+        match catalog.retry(&|until| catalog.store.store().read(&name, until)).await {
+            Err(error) if error.is_retryable() => Err(error),
+            // A row that cannot be used needs no checkpoint.
+            row => Ok(row.ok().flatten().map(|row| (name, row))),
+        }
+    });
+    let rows = try_join_limited(CONCURRENT_READS, reads).await?;
+    let rows: Vec<_> = rows.into_iter().flatten().collect();
+
+    guard.await_disk(era, &rows).await.map_err(|NotOnDisk| not_on_disk(catalog))
+}
