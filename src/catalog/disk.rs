@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use uuid::Uuid;
 
 use super::{Catalog, admission};
-use crate::crashes::{Extent, POLL_INTERVAL, POLL_TIMEOUT};
+use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT, may_have_crashed};
 use crate::error::Error;
 use crate::runtime::boxed;
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
@@ -72,55 +71,8 @@ async fn poll(catalog: &Catalog, previous: &Nodes) -> Result<Option<Nodes>, Erro
     Ok(None)
 }
 
-/// Returns whether a node has gone down within the last `elapsed`, without all other replicas of
-/// its rows running throughout.
-fn may_have_crashed(before: &Nodes, after: &Nodes, elapsed: Duration) -> bool {
-    let status = |nodes: &Nodes, id: &Uuid| nodes.all.get(id).copied().flatten();
-    // Both of a node's times are rounded down, and no node restarts within a second.
-    let uptime = |node: NodeStatus| u64::try_from(node.seen - node.started + 1).unwrap_or(0);
-    let has_run_throughout =
-        |id: &Uuid| status(after, id).is_some_and(|node| uptime(node) >= elapsed.as_secs());
-    let interrupted = after.all.keys().copied().filter(|id| !has_run_throughout(id)).collect();
-
-    let was_seen_running = |id: &Uuid| status(before, id).is_some() || status(after, id).is_some();
-    Extent::Store.groups(after).iter().any(|group| {
-        group.count(&interrupted) >= group.limit
-            && group.nodes.intersection(&interrupted).any(was_seen_running)
-    })
-}
-
 pub(crate) fn not_on_disk(catalog: &Catalog) -> Error {
     let reason = "the cluster may have crashed before the change reached its disks";
     let source = StoreError::new(StoreErrorKind::Unknown, reason);
     Error::Unknown { location: catalog.store.location_arc().clone(), source }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns nodes with these start times at the time 100. A node with 0 is silent.
-    fn nodes(started: &[i64]) -> Nodes {
-        let status = |&started| {
-            (started > 0).then(|| NodeStatus::new(started, 100, NodeStatus::DEFAULT_SYNC_PERIOD))
-        };
-        let all = (0..).map(Uuid::from_u128).zip(started.iter().map(status)).collect();
-        Nodes { replicas: started.len(), all, ..Nodes::default() }
-    }
-
-    #[test]
-    fn s36_a_crash_counts_unless_the_other_replicas_kept_running() {
-        for (before, after, expected) in [
-            (&[1][..], &[1][..], false),
-            (&[1], &[90], true),
-            (&[83], &[83], true),
-            (&[1, 1, 1], &[1, 1, 90], false),
-            (&[1, 1, 1], &[1, 0, 90], true),
-            (&[1, 1, 0], &[1, 0, 0], true),
-            (&[1, 1, 1, 0, 0], &[1, 1, 1, 0, 0], false),
-        ] {
-            let found = may_have_crashed(&nodes(before), &nodes(after), Duration::from_secs(20));
-            assert_eq!(found, expected, "{before:?}, {after:?}");
-        }
-    }
 }

@@ -2,18 +2,20 @@
 //!
 //! `restarts.rs` compares the start times that the nodes report, and `silent.rs` judges the nodes
 //! that do not respond. Both count nodes within the `groups.rs` that share rows. Clients that skip
-//! ahead use this continuously, and a command uses it once, to confirm a change (S36).
+//! ahead use this continuously, and a command uses it once, to confirm a change (`interval.rs`).
 
 mod durability;
-pub(crate) mod groups;
-pub(crate) mod losses;
-pub(crate) mod restarts;
+mod groups;
+mod interval;
+mod losses;
+mod restarts;
 mod silent;
 
 use std::time::Duration;
 
 pub(crate) use self::durability::Durability;
 pub(crate) use self::groups::Extent;
+pub(crate) use self::interval::may_have_crashed;
 pub(crate) use self::losses::{Era, Losses, LostRows};
 pub(crate) use self::restarts::{Finding, Restarts};
 
