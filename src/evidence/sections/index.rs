@@ -16,7 +16,7 @@ use crate::values::SequenceName;
 pub(super) struct SectionId(pub(super) Uuid);
 
 impl SectionId {
-    /// The only section that releases up to 0.1.8 use.
+    /// The section in which releases up to 0.1.9 kept a host's first cluster.
     pub(super) const FIRST: Self = Self(Uuid::nil());
 
     /// Returns the scope under which this section keeps the evidence of `scope`.
@@ -44,8 +44,9 @@ enum List {
     Nodes,
     Instances,
     Origins,
+    /// Marks the first section if it also has evidence from an unknown cluster. It is only read.
     Shared,
-    /// One node of the cluster that has taken the first section. The earliest write stays.
+    /// One node of the cluster that has taken the first section. It is only read.
     Owner,
 }
 
@@ -121,34 +122,6 @@ impl Index<'_> {
         Ok(())
     }
 
-    /// Finds out which cluster the first section belongs to, and stores that. If nothing shows it,
-    /// gives the section to the cluster of `node`, unless another process is faster.
-    #[boxed]
-    pub(super) async fn assign_first(&self, node: Uuid) -> Result<(), StoreError> {
-        let mut instances = BTreeSet::from([self.store.instance]);
-        let has_evidence = match self.instances_with_watermarks().await {
-            Ok(found) => {
-                instances.extend(&found);
-                !found.is_empty()
-            }
-            Err(error) if error.is_transient() => return Err(error),
-            // One damaged file must not fail the reservations of all sequences.
-            Err(_) => true,
-        };
-
-        let recorded = self.node_records(SectionId::FIRST, &instances).await?;
-        if !recorded.nodes.is_empty() {
-            return self.extend(SectionId::FIRST, &Section::default(), &recorded).await;
-        }
-
-        let mut item = blank_item(SectionId::FIRST);
-        if has_evidence {
-            self.write(List::Shared, item).await?;
-        }
-        item.row.timestamp.node = node;
-        self.write(List::Owner, item).await
-    }
-
     /// Describes a section by the start times that it holds for any of `instances` (S24).
     #[boxed]
     pub(super) async fn node_records(
@@ -166,14 +139,6 @@ impl Index<'_> {
             }
         }
         Ok(section)
-    }
-
-    async fn instances_with_watermarks(&self) -> Result<BTreeSet<Uuid>, StoreError> {
-        let Self { host, store, deadline } = *self;
-        let names = host.list_watermarks(&store.scope, deadline).await?;
-        let names = Vec::from_iter(&names);
-        let found = host.read_many_watermarks(&store.scope, &names, deadline).await?;
-        Ok(found.into_iter().map(|(_, watermark)| watermark.instance).collect())
     }
 
     async fn write(&self, list: List, item: DurableWatermark) -> Result<(), StoreError> {

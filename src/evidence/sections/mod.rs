@@ -131,8 +131,8 @@ impl Sections {
         }
 
         // The lock only saves repeated work, and its holder's runtime may have stalled (S11).
-        let patience = deadline.saturating_duration_since(Instant::now()) / 2;
-        let _guard = timeout(patience, self.selecting.lock()).await;
+        let max_wait = deadline.saturating_duration_since(Instant::now()) / 2;
+        let _guard = timeout(max_wait, self.selecting.lock()).await;
         if let Some(selection) = self.cached(&observed, needed) {
             return Ok(Some(selection));
         }
@@ -154,11 +154,9 @@ impl Sections {
             Use::Write => selector.for_writing().await?,
         });
 
-        if selection.is_first_assigned {
-            let expires = Instant::now() + LIFETIME;
-            let selection = selection.clone();
-            *lock(&self.cached) = Some(Cached { selection, observed, allows: needed, expires });
-        }
+        let expires = Instant::now() + LIFETIME;
+        let cached = Cached { selection: selection.clone(), observed, allows: needed, expires };
+        *lock(&self.cached) = Some(cached);
         Ok(Some(selection))
     }
 

@@ -27,11 +27,9 @@ pub(super) struct Selection {
     pub(super) own: SectionId,
     /// The sections to read, including `own`.
     pub(super) read: BTreeSet<SectionId>,
-    /// Whether the cluster of the first section is known. Until then, any cluster may take it.
-    pub(super) is_first_assigned: bool,
-    /// What the index says about `own`.
-    listed: Section,
-    /// What it must say before evidence is written there.
+    /// What the index says about `own`, and about the cluster's other sections.
+    listed: BTreeMap<SectionId, Section>,
+    /// What it must say about each of them before evidence is written.
     current: Section,
 }
 
@@ -60,23 +58,20 @@ impl Selector<'_> {
             first.nodes.extend(recorded.nodes);
             first.instances.extend(recorded.instances);
         }
-        let is_first_assigned = !first.nodes.is_empty();
 
         let (own, others): (BTreeMap<_, _>, _) =
             sections.into_iter().partition(|(_, section)| self.is_own(section));
-        let own_id = match (own.keys().next(), self.cluster.nodes.first()) {
-            (Some(id), _) => *id,
-            (None, Some(node)) if is_first_assigned => SectionId(*node),
-            (None, _) => SectionId::FIRST,
+        let existing = own.keys().copied().find(|id| *id != SectionId::FIRST);
+        let own_id = match (existing, self.cluster.nodes.first()) {
+            (Some(id), _) => id,
+            (None, Some(node)) => SectionId(*node),
+            // Without host IDs, the evidence belongs to no known cluster.
+            (None, None) => SectionId::FIRST,
         };
 
-        let mut selection = Selection {
-            own: own_id,
-            read: own.keys().copied().chain([own_id]).collect(),
-            is_first_assigned,
-            listed: listed.remove(&own_id).unwrap_or_default(),
-            current: self.cluster.clone(),
-        };
+        let read: BTreeSet<_> = own.into_keys().chain([own_id]).collect();
+        let listed = read.iter().map(|id| (*id, listed.remove(id).unwrap_or_default())).collect();
+        let mut selection = Selection { own: own_id, read, listed, current: self.cluster.clone() };
         self.add_others(&mut selection, others).await?;
         Ok(selection)
     }
@@ -85,14 +80,14 @@ impl Selector<'_> {
     /// before that could not be attributed to a cluster.
     #[boxed]
     pub(super) async fn for_writing(&self) -> Result<Selection, StoreError> {
-        let mut selection = self.for_reading().await?;
-        let Some(node) = self.cluster.nodes.first() else { return Ok(selection) };
-        if !selection.is_first_assigned {
-            self.index.assign_first(*node).await?;
-            selection = self.for_reading().await?;
+        let selection = self.for_reading().await?;
+        if self.cluster.nodes.is_empty() {
+            return Ok(selection);
         }
 
-        self.index.extend(selection.own, &selection.listed, &selection.current).await?;
+        for (id, listed) in &selection.listed {
+            self.index.extend(*id, listed, &selection.current).await?;
+        }
         Ok(selection)
     }
 
@@ -119,13 +114,13 @@ impl Selector<'_> {
         }
         selection.current.origins.extend(&sources);
 
-        let own_instances = &selection.listed.instances | &self.cluster.instances;
+        let own_sections = selection.listed.values().chain([&self.cluster]);
+        let own_instances = own_sections.flat_map(|section| &section.instances).copied().collect();
         let related = &own_instances | &sources;
         for (id, section) in unrecorded {
             // The lack of a record means nothing in a store whose clients record no nodes.
             let is_copy = self.shares_data(&section, &related)
-                && (!sources.is_empty()
-                    || self.records_nodes(selection.own, &own_instances).await?);
+                && (!sources.is_empty() || self.records_nodes(selection, &own_instances).await?);
             if !is_copy || section.is_shared {
                 selection.read.insert(id);
             }
@@ -145,11 +140,15 @@ impl Selector<'_> {
     /// that while the store's tables are being restored.
     async fn records_nodes(
         &self,
-        own: SectionId,
+        selection: &Selection,
         instances: &BTreeSet<Uuid>,
     ) -> Result<bool, StoreError> {
-        let on_host = self.index.node_records(own, instances).await?;
-        Ok(self.is_own(&on_host) || self.store_records(&self.cluster).await?)
+        for id in selection.listed.keys() {
+            if self.is_own(&self.index.node_records(*id, instances).await?) {
+                return Ok(true);
+            }
+        }
+        self.store_records(&self.cluster).await
     }
 
     /// Returns whether the store's own journal has the start time of a node of `section`.

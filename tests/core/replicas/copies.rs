@@ -221,19 +221,27 @@ async fn s41_a_recovery_reads_the_keys_in_every_section_that_applies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s41_old_and_new_clients_read_each_others_evidence() {
-    for is_writer_old in [false, true] {
-        let cluster = Cluster::start().await;
-        let host = MemoryStore::new();
-        cluster.alloc_from(&host, "orders").await.unwrap();
-        let backup = cluster.snapshot(0);
+async fn s41_the_evidence_of_an_earlier_release_still_reveals_a_restore() {
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
+    cluster.alloc_from(&host, "orders").await.unwrap();
+    let backup = cluster.snapshot(0);
 
-        cluster.state().reports_host_ids = !is_writer_old;
-        cluster.alloc_from(&host, "orders").await.unwrap();
-        cluster.restore(&backup);
-        cluster.state().reports_host_ids = is_writer_old;
-        assert_matches!(cluster.alloc_from(&host, "orders").await, Err(Error::Stopped(_)));
-    }
+    cluster.as_old_release(cluster.alloc_from(&host, "orders")).await.unwrap();
+    cluster.restore(&backup);
+    assert_matches!(cluster.alloc_from(&host, "orders").await, Err(Error::Stopped(_)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s41_a_new_host_writes_nothing_to_the_first_section() {
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
+    cluster.alloc_from(&host, "orders").await.unwrap();
+
+    let section = format!("cluster#{}", cluster.state().host_ids.iter().min().unwrap());
+    let listed = async |scope| host.list_watermarks(scope, Instant::now()).await.unwrap();
+    assert_eq!(listed(&section).await, [name("orders")]);
+    assert_eq!(listed("cluster").await, []);
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,7 +22,9 @@ async fn s41_a_new_host_gets_the_node_records_without_a_write_to_the_store() {
     let host = MemoryStore::new();
     assert_eq!(records_written(&cluster, &host).await, 0);
 
-    let scope = format!("{NODE_RECORDS}/{}/cluster", cluster.state().instance);
+    let instance = cluster.state().instance;
+    let node = cluster.state().host_ids[0];
+    let scope = format!("{NODE_RECORDS}/{instance}/cluster#{node}");
     let on_host = host.list_watermarks(&scope, Instant::now() + MINUTE).await.unwrap();
     assert_eq!(on_host.len(), 3);
 }
