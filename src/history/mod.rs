@@ -7,7 +7,7 @@
 //! # Examples
 //!
 //! ```
-//! use lamport_seq::history::{Options, Source, check};
+//! use lamport_seq::__private::history::{Options, Source, check};
 //!
 //! let history = concat!(
 //!     r#"{"process":{"format":1,"client":"a","run":"00000000-0000-8000-8000-000000000001","#,
@@ -26,7 +26,7 @@
 //!     "unique: sequence `orders`: 1 was issued twice: \
 //!      give 1 by a/1 at a.jsonl:5; give 1 by a/1 at a.jsonl:6"
 //! );
-//! # Ok::<(), lamport_seq::history::HistoryError>(())
+//! # Ok::<(), lamport_seq::__private::history::HistoryError>(())
 //! ```
 
 mod check;

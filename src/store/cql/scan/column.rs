@@ -16,7 +16,7 @@ use crate::store::cql::tables::quoted;
 /// sequence, the key columns follow after colons, as in `shop.invoices.number:tenant:year`.
 ///
 /// ```
-/// use lamport_seq::store::cql::scan::Column;
+/// use lamport_seq::__private::cql::scan::Column;
 ///
 /// assert_eq!(r#"Shop."Orders".id"#.parse(), Ok(Column::new("shop", "Orders", "id")));
 /// ```

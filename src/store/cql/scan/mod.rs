@@ -6,7 +6,7 @@
 //!
 //! ```no_run
 //! use lamport_seq::store::cql::CqlStore;
-//! use lamport_seq::store::cql::scan::{ScanOptions, scan};
+//! use lamport_seq::__private::cql::scan::{ScanOptions, scan};
 //!
 //! # async fn example(store: CqlStore) -> Result<(), Box<dyn std::error::Error>> {
 //! let column = "shop.orders.id".parse()?;
