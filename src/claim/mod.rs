@@ -7,13 +7,15 @@
 //! 1. **Every range is claimed** (S29, `gate.rs`). After its write to the row, a client moves the
 //!    watermark to the end of its range with one conditional write, provided that the watermark has
 //!    not passed the start (`request.rs`). It issues the IDs only after a definite response that this
-//!    very write was committed.
+//!    very write was committed. It burns the range if the reads after that commit show that the
+//!    sequence was dropped, stopped or recreated.
 //! 2. **After a loss, the claim fails.** Suppose that the row goes back, and two clients both win
 //!    101 to 200 in it. The first claim moves the watermark to 200. The second requires it to be at
 //!    most 100, and fails. The same holds for any two ranges that overlap, whenever the loss occurs
 //!    and whether or not anybody notices it.
 //! 3. **The loser repairs the row** (S30, `repair.rs`). It burns its range, moves the row up to the
-//!    watermark, and tries again. If its sequence has stopped instead, `resume.rs` does that later.
+//!    watermark, and tries again. A client that finds the row behind before its write repairs it at
+//!    once, and burns nothing. If a sequence has stopped instead, `resume.rs` repairs it later.
 //! 4. **Heartbeats notice the losses that no reservation meets** (S31, `heartbeat.rs`). These
 //!    include the losses of the watermark store, during which the row still grants each range only
 //!    once.

@@ -59,7 +59,7 @@ async fn examine(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
             }
             if has_moved || queue.is_recovering(name) {
                 resume_recovered(&catalog.store, name, catalog.entropy.clone()).await;
-                // Other clients resume only after a notice (S20).
+                // The notice makes other clients discard their buffered IDs and resume (S20).
                 drop(catalog.post(NoticeKind::Change, name).await);
             }
             queue.finish(name);

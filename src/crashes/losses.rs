@@ -35,8 +35,8 @@ impl LostRows {
     }
 }
 
-/// Identifies the time between two possible losses, or changes of the method. A loss ends it for
-/// all rows, because the journal entries of any row may lie on the affected nodes.
+/// Identifies the time between two possible losses or changes of the protection. A loss ends it
+/// for all rows, because the journal entries of any row may lie on the affected nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Era {
     pub(crate) number: u64,

@@ -1,8 +1,9 @@
 //! Tells from polls of a cluster's nodes whether a crash may have lost writes (S24).
 //!
 //! `restarts.rs` compares the start times that the nodes report, and `silent.rs` judges the nodes
-//! that do not respond. Both count nodes within the `groups.rs` that share rows. Clients that skip
-//! ahead use this continuously, and a command uses it once, to confirm a change (`interval.rs`).
+//! that do not respond. Both count nodes within the `groups.rs` that share rows. With
+//! `skip-ahead`, the guard in `skip/` uses this continuously, for reservations and commands alike.
+//! A command that waits for the disks without a guard compares two polls instead (`interval.rs`).
 
 mod durability;
 mod groups;

@@ -189,7 +189,7 @@ impl Protocol {
         }
     }
 
-    /// Runs the steps that the `protection` adds after a confirmed write. They may burn the range.
+    /// Runs the protection's steps after a confirmed write. They may burn the range.
     pub(super) async fn protect(
         &self,
         steps: &Move<'_>,
@@ -203,7 +203,7 @@ impl Protocol {
         match ownership.inspect_err(|error| self.count_if_unknown(error))? {
             Ownership::Owned => Ok(Attempt::Ours),
             Ownership::Burned => {
-                retry.add_doubt("the write was applied, but its range could not be claimed");
+                retry.add_doubt("the write was applied, but the protection has burned its range");
                 Ok(Attempt::ReadAgain)
             }
         }

@@ -170,8 +170,8 @@ impl Protocol {
         Ok(range.map(|range| Reservation { range, node: timestamp.node }))
     }
 
-    /// Advances the row for an [operator](Purpose::Operator), replanning after each conflict.
-    /// Returns the plan's output and the row's new timestamp.
+    /// Advances the row without issuing IDs, for an operator or a skip, and plans again after each
+    /// conflict. Returns the plan's output and the row's new timestamp.
     pub(crate) async fn propose<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
@@ -179,7 +179,7 @@ impl Protocol {
     ) -> Result<(T, LamportTimestamp), Error> {
         // The clients in line may be waiting for this very change, such as a skip.
         let mut turn = Turn::new(self, None);
-        let moved = self.move_row(plan, Purpose::Operator, &mut turn, deadline).await;
+        let moved = self.move_row(plan, Purpose::Advance, &mut turn, deadline).await;
         self.propagate_stop(moved, deadline).await
     }
 

@@ -56,7 +56,7 @@ impl View {
     }
 }
 
-/// A store handle's view of the nodes.
+/// Tracks the nodes' restarts for one store handle, and decides which sequences may reserve.
 #[derive(Debug)]
 pub(super) struct Guard {
     pub(super) clock: Arc<dyn Clock>,

@@ -14,11 +14,14 @@
 //! 3. **Nobody reserves from the affected rows.** The guard admits neither a reservation
 //!    (`gate.rs`) nor a command's operation (`operation.rs`). A reservation that was in flight is
 //!    burned, because it may have started from the row that was set back. A client that finds a
-//!    row behind waits too, instead of stopping its sequence (`pending.rs`).
-//! 4. **Some client moves each row forward by the margin** (S25, `worker/`). By 1, the row is then
-//!    past every issued ID. The worker waits until the skip is on disk, or a second crash could lose
-//!    both it and later reservations. It then *releases* the sequence in the guard, and the next
-//!    reservation proceeds.
+//!    row behind waits too, instead of stopping its sequence (`crash_recovery.rs`). Generators
+//!    continue to issue the IDs that they have already buffered.
+//! 4. **Some client moves each row forward by the margin** (S25, `worker/`). It plans the skip as a
+//!    recovery, which `recovery/apply.rs` applies without passing through the gate. By 1, the row is
+//!    then past every issued ID. The worker waits until the skip is on disk, or a second crash could
+//!    lose both it and later reservations. It then records the skip in the journal, so that no other
+//!    client repeats it, and *releases* the sequence in the guard. A notice makes running clients
+//!    discard their buffered IDs (S20), and the next reservation proceeds.
 //! 5. **The new start times are recorded** once all sequences have skipped. A client that starts
 //!    before that compares the nodes with the old ones, and so notices the crash too.
 //! 6. **Running clients read every row from all replicas,** so that none stays stale (S38,
@@ -42,10 +45,10 @@
 //! client only stops if it finds the row behind a watermark.
 
 mod checkpoint;
+mod crash_recovery;
 mod gate;
 mod guard;
 mod operation;
-mod pending;
 mod reachability;
 mod read_repair;
 mod room;

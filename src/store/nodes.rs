@@ -17,14 +17,14 @@ pub struct Nodes {
     pub all: BTreeMap<Uuid, Option<NodeStatus>>,
     /// Which nodes hold which rows. If that is unknown, any two nodes may share a row.
     pub ring: Option<Arc<Ring>>,
-    /// Why this view cannot show restarts. It may then lack nodes.
+    /// Why this poll cannot show restarts. It may then lack nodes.
     pub refusal: Option<StoreError>,
     /// The advertised addresses of the silent nodes, as far as they are known.
     pub silent_addresses: Vec<String>,
     /// The silent nodes that the next poll must ask the cluster about. The caller sets this before
-    /// it passes the view to that poll.
+    /// it passes these results to that poll.
     pub doubted: BTreeSet<Uuid>,
-    /// What the cluster says about the `doubted` nodes of the previous view that are still silent.
+    /// What the cluster says about the `doubted` nodes of the previous poll that are still silent.
     pub silence: Silence,
 }
 
@@ -50,7 +50,7 @@ impl Nodes {
         Self { all: ids.into_iter().map(|id| (id, None)).collect(), ..Self::default() }
     }
 
-    /// Returns whether a node belongs to this view, but has not responded.
+    /// Returns whether a node belongs to this poll, but has not responded.
     pub(crate) fn is_silent(&self, id: Uuid) -> bool {
         self.all.get(&id).is_some_and(Option::is_none)
     }
@@ -68,7 +68,7 @@ impl Nodes {
         self.ring.as_deref().map(Ring::checksum)
     }
 
-    /// Returns whether a node has fallen silent, returned or restarted since the `previous` view.
+    /// Returns whether a node has fallen silent, returned or restarted since the `previous` poll.
     pub(crate) fn differ_from(&self, previous: &Self) -> bool {
         self.all.iter().any(|(id, new)| match previous.all.get(id) {
             Some(old) => old.map(|status| status.started) != new.map(|status| status.started),

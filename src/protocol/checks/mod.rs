@@ -40,7 +40,7 @@ pub(super) enum Purpose {
     /// The IDs will be issued, so the row must not be behind a durable watermark (S17).
     Reserve,
     /// No ID is issued, so a rolled-back row may be moved. That is how it is recovered.
-    Operator,
+    Advance,
 }
 
 /// One move of a row, with the gate of the protection that its latest attempt has obeyed (S32).
@@ -69,7 +69,7 @@ impl<'a> Move<'a> {
         retry: &mut Retry,
     ) -> Result<Start, Error> {
         let protocol = self.checks.protocol;
-        if self.purpose == Purpose::Operator {
+        if self.purpose == Purpose::Advance {
             protocol.check_new_key(&start.row, retry.deadline).await?;
             return self.checks.check_or_repair(start, retry).await;
         }
@@ -96,7 +96,7 @@ impl<'a> Move<'a> {
         new: &Row,
         deadline: Instant,
     ) -> Result<Ownership, Error> {
-        if self.purpose == Purpose::Operator {
+        if self.purpose == Purpose::Advance {
             self.checks.protocol.raise_watermarks(new, deadline).await?;
             return Ok(Ownership::Owned);
         }

@@ -29,7 +29,7 @@ pub(super) enum Reason {
     Loss,
     /// An operator advanced the sequence. Discards the buffered IDs up to its floor.
     Advance,
-    /// An operator changed the sequence in another way. Discards all buffered IDs.
+    /// An operator or a skip changed the sequence in another way. Discards all buffered IDs.
     Change,
 }
 

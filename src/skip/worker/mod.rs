@@ -338,7 +338,7 @@ impl Worker {
 
         if is_recovered {
             resume_recovered(&self.store, name, self.entropy.clone()).await;
-            // Other clients resume only after a notice (S20).
+            // The notice makes other clients discard their buffered IDs and resume (S20).
             drop(self.catalog().post(NoticeKind::Change, name).await);
         }
         self.queue().finish(name);
