@@ -29,7 +29,8 @@ enum Outcome {
     /// The row is past every issued ID, whichever client has moved it.
     Repaired,
     Dropped,
-    NeedsOperator,
+    /// The sequence stays stopped, for this reason.
+    NeedsOperator(String),
 }
 
 /// Examines each sequence that stops on the catalog's handle, until the future is dropped.
@@ -50,9 +51,14 @@ async fn examine(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     let queue = catalog.store.recoveries();
     let fresh = catalog.on_fresh_handle();
 
-    match repair_or_stop(&fresh, name).await {
+    let outcome = match repair_or_stop(&fresh, name).await {
         Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
-        Ok(Outcome::Repaired) => {
+        Err(error) => Outcome::NeedsOperator(error.to_string()),
+        Ok(outcome) => outcome,
+    };
+
+    match outcome {
+        Outcome::Repaired => {
             let has_moved = !fresh.store.recoveries().recovered().is_empty();
             if has_moved {
                 queue.add_recovered(name, 0);
@@ -64,12 +70,12 @@ async fn examine(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
             }
             queue.finish(name);
         }
-        Ok(Outcome::Dropped) => queue.leave_to_operator(name),
-        Ok(Outcome::NeedsOperator) | Err(_) => {
+        Outcome::Dropped => queue.leave_to_operator(name),
+        Outcome::NeedsOperator(reason) => {
             tracing::warn!(
                 sequence = %name,
                 hint = format!("run {} to review the evidence", Suggestion::Recover),
-                "the sequence is stopped, and was not recovered automatically"
+                "the sequence is stopped, and was not recovered automatically: {reason}"
             );
             queue.leave_to_operator(name);
         }
@@ -85,7 +91,8 @@ async fn repair_or_stop(catalog: &Catalog, name: &SequenceName) -> Result<Outcom
     }
 
     let position = protocol.position(deadline).await?;
-    match position.evidence.verdict(position.row.as_ref()) {
+    let verdict = position.evidence.verdict(position.row.as_ref());
+    match verdict {
         Verdict::Dropped(_) => return Ok(Outcome::Dropped),
         Verdict::DropLost
             if dropping::repeat_drop(catalog, name, dropping::Clones::Exclude).await? =>
@@ -97,5 +104,6 @@ async fn repair_or_stop(catalog: &Catalog, name: &SequenceName) -> Result<Outcom
         Verdict::Continue => protocol.open_entry(Kind::Margin, Uuid::nil(), deadline).await?,
         _ => {}
     }
-    Ok(Outcome::NeedsOperator)
+    let reason = verdict.objection().unwrap_or("the watermark store may lack some of its IDs");
+    Ok(Outcome::NeedsOperator(reason.to_owned()))
 }

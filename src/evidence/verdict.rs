@@ -51,6 +51,16 @@ impl<'a> Verdict<'a> {
         }
     }
 
+    /// Returns why no client may recover the sequence by itself. Only an operator knows which
+    /// evidence is missing, or whether a clone was dropped.
+    pub(crate) fn objection(self) -> Option<&'static str> {
+        match self {
+            Self::InDoubt => Some("it awaits an operator's recovery"),
+            Self::DropLost => Some("a store with the same names has dropped it"),
+            Self::Continue | Self::Behind(_) | Self::Marked | Self::Dropped(_) => None,
+        }
+    }
+
     /// Returns why `row` needs a recovery, or `None` if it agrees with the evidence.
     pub(crate) fn problem(self, row: Option<&Row>) -> Option<StopCause> {
         Some(match self {

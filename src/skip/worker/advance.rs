@@ -288,12 +288,8 @@ fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
         });
     }
 
-    Ok(match plan.evidence.verdict() {
-        // Only an operator knows which evidence is missing, or whether a clone was dropped.
-        Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
-        Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
-        _ => plan.blockers.first().map(ToString::to_string),
-    })
+    let objection = plan.evidence.verdict().objection().map(str::to_owned);
+    Ok(objection.or_else(|| plan.blockers.first().map(ToString::to_string)))
 }
 
 /// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
