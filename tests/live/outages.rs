@@ -139,7 +139,12 @@ async fn live_nodes_s13_calls_meet_their_deadlines_and_recover_after_a_full_outa
     assert!(id > 10);
     drop(guard);
     let log = log.text();
-    let ours: Vec<_> = log.lines().filter(|line| line.contains("lamport_seq")).collect();
+    // The client's heartbeat reports the outage too, and perhaps already its end.
+    let (heartbeat, ours): (Vec<_>, Vec<_>) = log
+        .lines()
+        .filter(|line| line.contains("lamport_seq"))
+        .partition(|line| line.contains("::health:"));
+    assert!(heartbeat.len() <= 2, "{heartbeat:#?}");
     assert_eq!(ours.len(), 2, "{ours:#?}");
     assert!(ours[0].contains("does not answer as it should"), "{ours:#?}");
     assert!(ours[1].contains("answers again after"), "{ours:#?}");
