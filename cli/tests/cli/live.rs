@@ -268,7 +268,9 @@ fn live_init_is_idempotent() {
     "#);
     live.env.fails(1, "there is no keyspace", &["list"]);
     let applied = live.init(&["--replication", &format!("{datacenter}={}", replicas())]);
-    assert!(applied.contains("the schema is complete\n--- exit 0\nnote: next, "), "{applied}");
+    assert!(applied.contains("the schema is complete\n--- exit 0\n"), "{applied}");
+    // The note before it depends on the commit log of the nodes.
+    assert!(applied.contains("\nnote: next, "), "{applied}");
     assert_snapshot!(live.init(&[]), @"
     --- exit 0
     note: the schema is up to date; nothing was changed
