@@ -169,8 +169,8 @@ impl Catalog {
     /// # Errors
     ///
     /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence has lost
-    /// writes, or was created but its row is missing or corrupt. [`evidence`](Self::evidence) reads
-    /// such a sequence.
+    /// writes, or was created but its row is missing or corrupt. `lseq recover` shows the evidence
+    /// of such a sequence.
     pub async fn get<N>(&self, name: N) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,

@@ -53,7 +53,7 @@ pub trait CatalogExt {
     /// because an earlier recovery may have been interrupted before notifying them. Reopen all
     /// other generators on a [fresh](crate::StoreHandle::fresh) handle, including those of this
     /// handle.
-    /// A failure to notify is reported by [`notice_error`](Self::notice_error).
+    /// A failure to notify is reported by [`notice_error`](Catalog::notice_error).
     ///
     /// # Errors
     ///
