@@ -159,7 +159,7 @@ fn host_with_independent_store(live: &Live) -> TestEnv {
     let password = std::env::var("LSEQ_TEST_WATERMARK_PASSWORD");
     let host =
         password.into_iter().fold(host, |it, text| it.with("LSEQ_WATERMARK_PASSWORD", &text));
-    host.ok(&["init"]);
+    host.ok(&["init", "--protection=independent"]);
     host
 }
 
@@ -211,7 +211,7 @@ fn stock_files_keys_continue_from_an_independent_store() {
             wait_for_keys();
         });
     });
-    assert_contains!(deployment.log(), RECOVERED);
+    assert_contains!(deployment.log(), "was repaired from the watermark store");
     assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000, "the evidence was complete");
     assert_undamaged_continues(&other_host);
     let numbers: i64 = keys.iter().map(|key| tickets.last(key)).sum();
