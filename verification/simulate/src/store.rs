@@ -95,7 +95,7 @@ impl SimulatedStore {
         ConnectionOptions::default().connect(self)
     }
 
-    #[doc(hidden)]
+    /// Returns the state that all connections share.
     pub fn servers(&self) -> &Arc<Servers> {
         &self.0
     }
