@@ -281,7 +281,11 @@ fn real_time_drop_beside_a_move_holds_in_the_target_or_fails() {
             let overlaps = dropped.contains("finish the move, then repeat the drop there");
             let came_too_late = dropped.contains("leave it dropped if it moved to another store");
             assert!(overlaps || came_too_late, "{dropped}");
-            env.ok(&["drop", "orders", "--yes", "--store=sqlite:new.db"]);
+
+            // A move that has seen an overlapping drop leaves the sequence dropped in the target.
+            let repeated = env.run(&["drop", "orders", "--yes", "--store=sqlite:new.db"]);
+            let was_seen = overlaps && repeated.contains("has stopped: it was dropped");
+            assert!(was_seen || !repeated.contains("--- exit 1"), "{repeated}");
         }
 
         assert_eq!(issued(&env, "sqlite:new.db"), ["", "2\n"], "{dropped}");
