@@ -99,9 +99,15 @@ async fn repair_or_stop(catalog: &Catalog, name: &SequenceName) -> Result<Outcom
         {
             return Ok(Outcome::Dropped);
         }
-        // Other clients would not notice the loss that this one has found. The tag is nil because
-        // the entry belongs to no operator's recovery.
-        Verdict::Continue => protocol.open_entry(Kind::Margin, Uuid::nil(), deadline).await?,
+        Verdict::Continue => {
+            // An operator's recovery may have ended since the first attempt, and must not be undone.
+            if repair(&protocol, IfDropped::Leave, deadline).await?.is_some() {
+                return Ok(Outcome::Repaired);
+            }
+            // Other clients would not notice the loss that this one has found. The tag is nil
+            // because the entry belongs to no operator's recovery.
+            protocol.open_entry(Kind::Margin, Uuid::nil(), deadline).await?;
+        }
         _ => {}
     }
     let reason = verdict.objection().unwrap_or("the watermark store may lack some of its IDs");
