@@ -3,7 +3,7 @@
 -- If the store URL has a `prefix`, add it to each table name.
 --
 -- Conditional writes return stored values, so they require SELECT as well as MODIFY. Every role can
--- read the system tables that the client uses (system.local, system.peers, system_schema.*).
+-- read system.local, system.peers and system_schema.*.
 
 CREATE ROLE IF NOT EXISTS lseq_client WITH LOGIN = true AND PASSWORD = 'change me';
 
@@ -33,3 +33,7 @@ GRANT MODIFY ON lseq_meta TO lseq_client;
 -- Only for a role that may also hold leases (`lseq lease run`):
 GRANT SELECT ON leases TO lseq_client;
 GRANT MODIFY ON leases TO lseq_client;
+
+-- How long the nodes keep writes in memory. Without this grant, clients rely on what `lseq init` has
+-- recorded. Cassandra 3.11 and ScyllaDB have no such table, so ignore the error there.
+GRANT SELECT ON system_views.settings TO lseq_client;

@@ -23,6 +23,7 @@ mod rows;
 pub(crate) mod scan;
 mod schema;
 mod statements;
+mod sync_period;
 mod tables;
 mod topology;
 mod waiting_list;

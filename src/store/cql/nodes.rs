@@ -3,18 +3,16 @@
 //! Clients use the answers to notice restarts that may have lost writes, which is called *watching*
 //! the cluster. A node is *silent* if it has not reported its status.
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::CqlStore;
 use super::schema::query::Query;
-use super::{CqlStore, identify};
+use super::sync_period::{self, Periods};
 use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
 use crate::server::Product;
-use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused};
 
 /// A role needs no grant for this. The generation is the node's start time in seconds.
@@ -47,9 +45,14 @@ impl CqlStore {
         let responses = join_all(requests).await;
 
         let mut nodes = topology.holders.clone();
-        for (id, status) in responses.iter().flatten() {
-            nodes.all.entry(*id).and_modify(|slot| *slot = Some(*status));
+        let mut denied = Vec::new();
+        for &(id, status, periods) in responses.iter().flatten() {
+            if let Some(slot) = nodes.all.get_mut(&id) {
+                *slot = Some(status);
+                denied.extend((periods == Periods::Denied).then_some(id));
+            }
         }
+        nodes.refusal = self.use_recorded_period(&mut nodes, &denied, deadline).await.err();
 
         let silent = topology.targets().filter(|node| nodes.is_silent(node.host_id));
         nodes.silent_addresses = silent.map(|node| node.address.to_string()).collect();
@@ -85,6 +88,25 @@ impl CqlStore {
         }
         nodes
     }
+
+    /// Gives the recorded sync period to the `denied` nodes, whose settings the role cannot read.
+    async fn use_recorded_period(
+        &self,
+        nodes: &mut Nodes,
+        denied: &[Uuid],
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        if denied.is_empty() {
+            return Ok(());
+        }
+        let period = sync_period::read_recorded(&self.executor, deadline).await?;
+        for (id, slot) in &mut nodes.all {
+            if let Some(status) = slot.as_mut().filter(|_| denied.contains(id)) {
+                *status = NodeStatus::new(status.started, status.seen, period);
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Returns the host ID and the status of the node that responds to `query`. The driver's ID for
@@ -93,21 +115,18 @@ async fn read_node(
     query: impl Fn() -> Query,
     product: Option<Product>,
     previous: &Nodes,
-) -> Result<(Uuid, NodeStatus), StoreError> {
+) -> Result<(Uuid, NodeStatus, Periods), StoreError> {
     let (id, mut status) = decode_status(&query().rows(STATUS).await?)?;
 
     // The settings are read only once after each start of the node.
     if let Some(Some(known)) = previous.all.get(&id)
         && known.started == status.started
     {
-        return Ok((id, NodeStatus { seen: status.seen, ..*known }));
+        return Ok((id, NodeStatus { seen: status.seen, ..*known }, Periods::Final));
     }
 
-    match read_sync_periods(query, product, &mut status).await {
-        Err(error) if error.is_transient() => Err(error),
-        // Settings that cannot be read count as the defaults.
-        _ => Ok((id, status)),
-    }
+    let periods = sync_period::read_from_node(query, product, &mut status).await?;
+    Ok((id, status, periods))
 }
 
 /// Decodes the response to [`STATUS`], assuming the default settings.
@@ -142,61 +161,6 @@ fn unwatchable(cause: &StoreError) -> StoreError {
     ))
 }
 
-/// Replaces the default periods in `status`. After an error, it keeps what was learned until then.
-async fn read_sync_periods(
-    query: impl Fn() -> Query,
-    product: Option<Product>,
-    status: &mut NodeStatus,
-) -> Result<(), StoreError> {
-    // A node of a Cassandra cluster need not be identified again. If it is too old to have the
-    // table, the read fails and the defaults remain.
-    let (product, table) = if product == Some(Product::Cassandra) {
-        (Product::Cassandra, Some(settings::CASSANDRA_TABLE))
-    } else {
-        let server = identify::node(query()).await?;
-        (server.product, server.settings_table())
-    };
-
-    // ScyllaDB syncs the writes of a transaction in any mode.
-    let syncs_transactions = product == Product::ScyllaDb;
-    if syncs_transactions {
-        status.sync_period = Duration::ZERO;
-    }
-
-    let Some(table) = table else { return Ok(()) };
-    let found = read_commit_log_settings(query(), table).await?;
-
-    let syncs_all = found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found);
-    status.plain_sync_period = if syncs_all { Duration::ZERO } else { longest_period(&found) };
-    if !syncs_transactions {
-        status.sync_period = status.plain_sync_period;
-    }
-    Ok(())
-}
-
-async fn read_commit_log_settings(query: Query, table: &str) -> Result<Settings, StoreError> {
-    let names = format!(
-        "'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms', '{SYNC_LAG}', '{SYNC_LAG}_in_ms'"
-    );
-    let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
-    let rows: Vec<(String, Option<String>)> = query.rows(&cql).await?;
-
-    let mut found = Settings::new();
-    for (name, value) in rows {
-        let Some(value) = value else { continue };
-        // ScyllaDB shows its settings as JSON.
-        found.insert(name, value.trim_matches('"').to_owned());
-    }
-    Ok(found)
-}
-
-/// Returns the period of a periodic commit log, lengthened so that 1.5 periods cover its lag.
-fn longest_period(found: &Settings) -> Duration {
-    let period = settings::duration(found, SYNC_PERIOD).filter(|period| !period.is_zero());
-    let lag = settings::duration(found, SYNC_LAG).unwrap_or_default();
-    period.unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD).max(lag * 2 / 3)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -206,13 +170,5 @@ mod tests {
         let decode = |generation| decode_status(&[(Uuid::nil(), Some(generation), 9_500)]);
         assert_eq!(decode(7).unwrap().1, NodeStatus::new(7, 9, NodeStatus::DEFAULT_SYNC_PERIOD));
         assert!(!decode(0).unwrap_err().is_transient());
-    }
-
-    #[test]
-    fn s25_a_longer_lag_lengthens_the_period() {
-        for (lag, seconds) in [("null", 4), ("1s", 4), ("60000ms", 40)] {
-            let found = [(SYNC_PERIOD.into(), "4s".into()), (SYNC_LAG.into(), lag.into())];
-            assert_eq!(longest_period(&found.into()), Duration::from_secs(seconds));
-        }
     }
 }

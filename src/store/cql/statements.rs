@@ -10,7 +10,7 @@ use scylla::statement::{Consistency, SerialConsistency, Statement};
 use scylla::value::CqlValue;
 use uuid::Uuid;
 
-use super::tables::{FORMAT, FORMAT_KEY, PROTECTION_KEY, Tables};
+use super::tables::{FORMAT, FORMAT_KEY, PROTECTION_KEY, SYNC_PERIOD_KEY, Tables};
 use crate::store::lease::FREE_LEASE_RETENTION;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, StoreError, StoreErrorKind};
 use crate::values::{Definition, SequenceName};
@@ -100,6 +100,8 @@ pub(super) enum Action {
     WriteFormat,
     ReadProtection,
     WriteProtection,
+    ReadSyncPeriod,
+    WriteSyncPeriod,
 
     ReadLease,
     ReadLeaseAll,
@@ -172,6 +174,8 @@ impl Action {
             Self::WriteFormat => "writing the format version",
             Self::ReadProtection => "reading the note of the protection",
             Self::WriteProtection => "noting the protection",
+            Self::ReadSyncPeriod => "reading the recorded sync period",
+            Self::WriteSyncPeriod => "recording the sync period",
             Self::ReadLease | Self::PeekLease => "reading the lease",
             Self::GrantFirst | Self::GrantPartial | Self::GrantNext => "acquiring the lease",
             Self::Renew => "renewing the lease",
@@ -209,7 +213,9 @@ impl Action {
             | Self::ReadFormatAll
             | Self::WriteFormat
             | Self::ReadProtection
-            | Self::WriteProtection => Tables::META,
+            | Self::WriteProtection
+            | Self::ReadSyncPeriod
+            | Self::WriteSyncPeriod => Tables::META,
             Self::ReadLease
             | Self::ReadLeaseAll
             | Self::PeekLease
@@ -243,6 +249,11 @@ impl Action {
     #[expect(clippy::too_many_lines, reason = "one arm per statement")]
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
+        let read_meta = |key| format!("SELECT value FROM {table} WHERE key = '{key}'");
+        // The condition also holds for a missing row, which the update then creates.
+        let write_meta =
+            |key| format!("UPDATE {table} SET value = ? WHERE key = '{key}' IF value != ?");
+
         match self {
             Self::Read | Self::ReadQuorum | Self::ReadAll => {
                 format!("SELECT {COLUMNS} FROM {table} WHERE name = ?")
@@ -309,18 +320,15 @@ impl Action {
             }
 
             Self::ReadFormat | Self::ReadFormatQuorum | Self::ReadFormatAll => {
-                format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'")
+                read_meta(FORMAT_KEY)
             }
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"
             ),
-            Self::ReadProtection => {
-                format!("SELECT value FROM {table} WHERE key = '{PROTECTION_KEY}'")
-            }
-            // The condition also holds for a missing row, which the update then creates.
-            Self::WriteProtection => {
-                format!("UPDATE {table} SET value = ? WHERE key = '{PROTECTION_KEY}' IF value != ?")
-            }
+            Self::ReadProtection => read_meta(PROTECTION_KEY),
+            Self::WriteProtection => write_meta(PROTECTION_KEY),
+            Self::ReadSyncPeriod => read_meta(SYNC_PERIOD_KEY),
+            Self::WriteSyncPeriod => write_meta(SYNC_PERIOD_KEY),
 
             Self::ReadLease | Self::ReadLeaseAll | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")

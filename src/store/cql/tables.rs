@@ -6,6 +6,7 @@ use scylla::frame::response::result::TableSpec;
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const FORMAT: &str = "1";
 pub(super) const PROTECTION_KEY: &str = "protection";
+pub(super) const SYNC_PERIOD_KEY: &str = "sync_period_ms";
 
 /// The keyspace and table prefix of a store.
 #[derive(Clone, Debug)]

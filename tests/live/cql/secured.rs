@@ -91,6 +91,7 @@ async fn grant(store: &CqlStore, role: &str, without: &str) {
     let lines = file.lines().filter(|line| !line.starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
     let text = text.replace("lseq_client", role).replace(" ON ", &tables);
+    let text = text.replace(&format!("{tables}system_views"), " ON system_views");
     for statement in text.split(';').map(str::trim).filter(|s| !s.is_empty()) {
         if without.is_empty() || !statement.contains(without) {
             run(store, statement).await;
@@ -153,6 +154,8 @@ async fn secured_s32_only_a_role_that_can_use_the_journal_reserves() {
     };
 
     assert_eq!(take_id("with_journal", "").await.unwrap(), 1);
+    // S25: this role relies on the sync period that `init` has recorded.
+    assert!(take_id("without_settings", "system_views").await.unwrap() > 1);
     let error = take_id("without_journal", "watermarks").await.unwrap_err();
     assert_contains!(error.hint().unwrap(), "grants.cql");
 }

@@ -260,3 +260,39 @@ async fn s24_a_poll_that_may_show_a_crash_confirms_the_ring() {
         assert_eq!(running.requests(MEMBERS).len() > before, is_confirmed, "{silent} silent");
     }
 }
+
+/// Returns nodes whose settings the role cannot read, and on which `lseq init` has recorded this.
+fn with_hidden_settings(recorded: Option<&str>) -> Cluster {
+    cluster().each(|node| {
+        let reason = "User app has no SELECT permission on <table system_views.settings>";
+        node.refuse("system_views.settings", DbError::Unauthorized, reason);
+        if let Some(millis) = recorded {
+            node.meta("sync_period_ms", millis);
+        }
+    })
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s25_a_role_that_cannot_read_the_sync_period_uses_the_recorded_one() {
+    let running = with_hidden_settings(Some("90000")).start().await;
+    let nodes = poll(&running.connect().await.unwrap(), &Nodes::default()).await;
+
+    assert!(nodes.refusal.is_none(), "{nodes:?}");
+    let periods: Vec<_> = nodes.all.values().map(|node| node.unwrap().sync_period).collect();
+    assert_eq!(periods, [Duration::from_secs(90); 3]);
+    assert_eq!(running.requests("sync_period_ms").len(), 1);
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s25_an_unknown_sync_period_is_refused_with_both_remedies() {
+    for recorded in [None, Some("0"), Some("90s")] {
+        let running = with_hidden_settings(recorded).start().await;
+        let nodes = poll(&running.connect().await.unwrap(), &Nodes::default()).await;
+
+        let refusal = nodes.refusal.unwrap();
+        assert!(!refusal.is_transient(), "{refusal:?}");
+        assert_contains!(refusal.hint().unwrap(), "GRANT SELECT ON system_views.settings", "init`");
+    }
+}

@@ -33,12 +33,15 @@ fn grants() -> Vec<String> {
     text.split(';').map(str::trim).filter(|cql| !cql.is_empty()).map(str::to_owned).collect()
 }
 
-/// Creates a sequence and a client role, and returns the superuser's environment.
+/// Creates a sequence, and a client role that cannot read the nodes' settings. Returns the
+/// superuser's environment.
 fn prepared() -> TestEnv {
     let superuser = env("cassandra", "cassandra");
     superuser.ok(&["init", "--rf", "1", "-q"]);
     superuser.ok(&["create", "orders"]);
-    administer(&grants());
+    let mut grants = grants();
+    grants.retain(|grant| !grant.contains("system_views.settings"));
+    administer(&grants);
     superuser
 }
 

@@ -30,6 +30,7 @@ use super::connection::datacenters::connect_remaining;
 use super::list::list;
 use super::rows::Counter;
 use super::statements::Action;
+use super::sync_period;
 use super::tables::Tables;
 use crate::error::{Error, invalid};
 use crate::runtime::{ClientRng, OsEntropy, end_of};
@@ -346,8 +347,8 @@ impl TableSchema {
     /// Executes a plan, calling `before` once with each statement before it is sent. Returns the
     /// number of creation records whose write was confirmed.
     ///
-    /// On ScyllaDB, this also makes the first transaction on each table, which can take seconds,
-    /// even if the plan is empty.
+    /// Even if the plan is empty, this records the nodes' sync period on Cassandra. On ScyllaDB, it
+    /// makes the first transaction on each table, which can take seconds.
     pub async fn create(
         &self,
         plan: &SchemaPlan,
@@ -363,6 +364,10 @@ impl TableSchema {
             let done = self.execute(operation, deadline).await;
             records += done.map_err(|error| self.store.error(error, started))?;
         }
+
+        let nodes: Vec<_> = self.settings.iter().flat_map(|(_, settings)| settings).collect();
+        let record = || sync_period::record(&self.store.executor, &nodes, deadline);
+        retry(deadline, record).await.map_err(|error| self.store.error(error, started))?;
 
         if self.server.has_lwt_on_tablets() {
             let created = tablets::create_paxos_tables(&self.store.executor, deadline).await;

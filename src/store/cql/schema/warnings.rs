@@ -10,9 +10,12 @@ use super::layout::Keyspace;
 use super::query::Query;
 use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
-use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
+use crate::server::settings::{
+    self, CASSANDRA_TABLE, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings,
+};
 use crate::server::{Product, Server, Support};
 use crate::store::cql::executor::Executor;
+use crate::store::cql::sync_period::read_settings;
 use crate::store::cql::tables::{Tables, quoted};
 use crate::store::cql::{CqlStore, CqlStoreExt as _};
 use crate::store::{StoreError, refused};
@@ -47,15 +50,7 @@ pub(super) async fn settings(
 }
 
 async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
-    // A setting that the node does not have yields no row.
-    let cql = format!(
-        "SELECT name, value FROM system_views.settings \
-         WHERE name IN ('{COMMIT_LOG}', '{PAXOS}', '{DETERMINISTIC_TABLE_IDS}')"
-    );
-    let rows: Vec<(String, Option<String>)> = node.rows(&cql).await?;
-
-    let settings: Settings =
-        rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    let settings = read_settings(node, CASSANDRA_TABLE, &[PAXOS, DETERMINISTIC_TABLE_IDS]).await?;
     if !settings.contains_key(COMMIT_LOG) {
         let message = format!("the node does not report {COMMIT_LOG}");
         return Err(refused(message));

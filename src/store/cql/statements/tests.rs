@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 61] = [
+const ALL: [Action; 63] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -58,6 +58,8 @@ const ALL: [Action; 61] = [
     Action::ReadFormatAll,
     Action::ReadProtection,
     Action::WriteProtection,
+    Action::ReadSyncPeriod,
+    Action::WriteSyncPeriod,
     Action::ReadLeaseAll,
     Action::ReadWatermarkAll,
     Action::ReadCreationQuorum,

@@ -280,5 +280,5 @@ fn add_shop_keyspace(node: &mut MockNode) {
             );
         }
     }
-    node.row("shop.lseq_meta", [(node::KEY, text("'format'")), ("value", text("1"))]);
+    node.meta("format", "1");
 }

@@ -76,6 +76,11 @@ impl MockNode {
         );
     }
 
+    /// Adds a row to `lseq_meta`.
+    pub fn meta(&mut self, key: &str, value: &str) {
+        self.row("shop.lseq_meta", [(KEY, format!("'{key}'").into()), ("value", value.into())]);
+    }
+
     /// Sets `column` in every row of `table`.
     pub fn change(&mut self, table: &str, column: &'static str, cell: &[u8]) {
         for row in self.rows.get_mut(table).unwrap() {
