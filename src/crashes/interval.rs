@@ -36,7 +36,7 @@ pub(crate) fn may_have_crashed(before: &Nodes, after: &Nodes, elapsed: Duration)
     }
 
     // A command cannot wait for silent nodes, so they count as having been down.
-    let finding = restarts.observe(&at_end, Duration::ZERO);
+    let finding = restarts.observe(&at_end, Duration::ZERO, Duration::ZERO);
     finding.lost.latest(None).is_some() || restarts.is_undecided(None)
 }
 

@@ -1,6 +1,6 @@
 //! The possible losses that a store handle has seen, and the rows that they affect (S24).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -60,6 +60,8 @@ pub(crate) struct Losses {
     pub(crate) at: i64,
     /// The nodes since then.
     pub(crate) nodes: BTreeMap<Uuid, NodeStatus>,
+    /// Those of them whose start times must not be recorded before a pass (S38).
+    pub(crate) unrepaired: BTreeSet<Uuid>,
     /// Whether no row can have had a further loss.
     pub(crate) is_complete: bool,
     /// The checksum of the ring in which that was established, unless the journal has it already.

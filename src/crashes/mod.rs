@@ -1,7 +1,8 @@
 //! Tells from polls of a cluster's nodes whether a crash may have lost writes (S24).
 //!
-//! `restarts.rs` compares the start times that the nodes report, and `silent.rs` judges the nodes
-//! that do not respond. Both count nodes within the `groups.rs` that share rows. With
+//! `restarts.rs` takes in the polls. `starts.rs` judges the nodes that report a new start time, and
+//! `silent.rs` those that do not respond. Both count nodes within the `groups.rs` that share rows.
+//! Too few of them for a loss are `suspects.rs`, until `passes.rs` has dealt with them. With
 //! `skip-ahead`, the guard in `skip/` uses this continuously, for reservations and commands alike.
 //! A command that waits for the disks without a guard compares two polls instead (`interval.rs`).
 
@@ -9,8 +10,11 @@ mod durability;
 mod groups;
 mod interval;
 mod losses;
+mod passes;
 mod restarts;
 mod silent;
+mod starts;
+mod suspects;
 
 use std::time::Duration;
 
@@ -18,7 +22,9 @@ pub(crate) use self::durability::Durability;
 pub(crate) use self::groups::Extent;
 pub(crate) use self::interval::may_have_crashed;
 pub(crate) use self::losses::{Era, Losses, LostRows};
+pub(crate) use self::passes::Pass;
 pub(crate) use self::restarts::{Finding, Restarts};
+pub(crate) use self::suspects::Survey;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
 pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);

@@ -1,9 +1,9 @@
 //! Decides from the start times of the nodes which rows may have lost writes (S24). Performs
 //! no I/O.
 //!
-//! A node's status says when it `started`, and when it was last `seen` running. A node that does
-//! not respond to a poll is *silent*, and has no status in it. Rows are *unwatched* while silent
-//! nodes may hide a further loss of their writes.
+//! A node's status says when it `started`. A node that does not respond to a poll is *silent*, and
+//! has no status in it. Rows are *unwatched* while silent nodes may hide a further loss of their
+//! writes.
 //!
 //! A loss makes sequences skip for all clients, and a silent node may only be out of this client's
 //! reach. Such a node therefore leaves rows unwatched, which holds back only this client, for as
@@ -15,9 +15,12 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use super::MIN_RESTART;
 use super::groups::{Extent, Group};
 use super::losses::LostRows;
+use super::passes::EarlyPass;
 use super::silent::{Hidden, MAX_SILENCE, SilentNodes};
+use super::starts::Starts;
 use crate::store::{NodeStatus, Nodes, Ring, Rows, Silence, Token};
 
 /// What one poll of the nodes shows.
@@ -27,19 +30,6 @@ pub(crate) struct Finding {
     pub(crate) lost: LostRows,
     /// The rows for which too few nodes have responded to rule out any other loss.
     pub(crate) unwatched: BTreeSet<Rows>,
-}
-
-/// A start of one node, after which other nodes of a group have not been seen running.
-#[derive(Debug)]
-struct Overlap {
-    started: i64,
-    /// Whether the node that started was unknown until then.
-    is_new: bool,
-    /// The other nodes, for as long as it is unknown whether they were down.
-    partners: BTreeSet<Uuid>,
-    /// How many of them must have been down to reach the group's limit.
-    needed: usize,
-    rows: Rows,
 }
 
 /// What a client knows about the nodes. Durations are times on the client's clock.
@@ -55,24 +45,44 @@ pub(crate) struct Restarts {
     pub(crate) recorded_ring: Option<Uuid>,
     /// Whether some unwatched rows would skip and continue if the silent nodes stayed down.
     pub(crate) can_skip_silent_nodes: bool,
+    pub(super) starts: Starts,
+    pub(super) early_passes: BTreeMap<Uuid, EarlyPass>,
+    /// How often rows may have got other replicas.
+    pub(super) ring_changes: u64,
+    /// How many of those changes a pass has followed.
+    pub(super) ring_changes_read: u64,
+    /// When the latest poll that each node has responded to was requested.
+    responded: BTreeMap<Uuid, Duration>,
     /// Whether a poll has ever had another ring than the recorded one.
     has_ring_changed: bool,
     /// The extent of a loss in the latest poll.
     extent: Extent,
     silent: SilentNodes,
-    /// The overlaps that cannot be judged yet, because their partners are silent.
-    overlaps: Vec<Overlap>,
-    /// Since when the cluster has given no answer about those partners.
+    /// Since when the cluster has given no answer about the silent partners of the open starts.
     unexplained_since: Option<Duration>,
 }
 
 impl Restarts {
-    /// Compares a poll of the nodes, requested at `now`, with the earlier ones. Writes may have
-    /// been lost if replicas were down together, or still are.
-    pub(crate) fn observe(&mut self, nodes: &Nodes, now: Duration) -> Finding {
+    /// Compares a poll of the nodes, which was `requested` and has `arrived` at these times, with
+    /// the earlier ones. Writes may have been lost if too many replicas are down or have started.
+    pub(crate) fn observe(
+        &mut self,
+        nodes: &Nodes,
+        requested: Duration,
+        arrived: Duration,
+    ) -> Finding {
         self.update_ring(nodes);
         let groups = self.extent.groups(nodes);
-        self.update(nodes, &groups);
+        self.update(nodes, &groups, requested, arrived);
+
+        let mut lost = LostRows::default();
+        // The nodes that were down together with this one may have left the cluster since, and the
+        // rows may have had fewer replicas.
+        if let Some(time) = self.starts.latest_restart().filter(|_| self.has_other_ring()) {
+            lost.add(&Rows::all(), time);
+        }
+        self.starts.compare(nodes, &mut lost);
+        self.starts.forget_removed(nodes);
 
         let hidden = if self.may_lose() {
             Hidden::find(nodes, &groups, self.extent)
@@ -85,16 +95,18 @@ impl Restarts {
         let was_asked = self.in_doubt(&hidden).is_subset(&self.doubted);
         let silence = if was_asked { nodes.silence } else { Silence::Unexplained };
 
-        let mut lost = self.silent.observe(nodes, &hidden, silence, now);
+        lost.add_all(&self.silent.observe(nodes, &hidden, silence, requested));
         let mut unwatched = self.silent.unwatched(&hidden, silence);
 
         // The client loses nothing by waiting for the partners if it could not reserve anyway.
-        let is_delayed = self.overlaps.iter().any(|overlap| !unwatched.contains(&overlap.rows));
-        let are_partners_down = self.are_partners_down(is_delayed.then_some(silence), now);
-        self.judge_overlaps(are_partners_down, &mut lost);
+        let is_delayed = self.starts.undecided().any(|rows| !unwatched.contains(rows));
+        if self.are_partners_down(is_delayed.then_some(silence), requested) {
+            self.starts.presume_down(&mut lost);
+        }
+        self.starts.close_lost(&mut lost);
 
         self.doubted = self.in_doubt(&hidden);
-        unwatched.extend(self.overlaps.iter().map(|overlap| overlap.rows.clone()));
+        unwatched.extend(self.starts.undecided().cloned());
         unwatched.extend(self.known.is_empty().then(Rows::all));
         Finding { lost, unwatched }
     }
@@ -102,7 +114,38 @@ impl Restarts {
     /// Returns whether the known nodes include a restart that may yet count as a loss for this row,
     /// or for any row.
     pub(crate) fn is_undecided(&self, row: Option<Token>) -> bool {
-        self.overlaps.iter().any(|overlap| overlap.rows.may_include(row))
+        self.starts.undecided().any(|rows| rows.may_include(row))
+    }
+
+    /// Returns the nodes whose start times must not be recorded yet. A client that finds a record
+    /// makes no pass for that start (S38).
+    pub(crate) fn unrepaired(&self) -> BTreeSet<Uuid> {
+        if self.is_ring_unread() {
+            self.known.keys().copied().collect()
+        } else {
+            self.starts.nodes()
+        }
+    }
+
+    /// Returns whether no pass has read all rows since they may have got other replicas.
+    pub(super) fn is_ring_unread(&self) -> bool {
+        self.ring_changes != self.ring_changes_read
+    }
+
+    /// Returns whether a node has not served with another start time than `started` until `time`.
+    pub(super) fn has_run(&self, id: Uuid, started: i64, time: Duration) -> bool {
+        self.known.get(&id).is_some_and(|status| status.started == started)
+            && self.responded.get(&id).is_some_and(|at| time.saturating_sub(*at) < MIN_RESTART)
+    }
+
+    /// Returns whether any node acknowledges writes before they are on disk.
+    pub(super) fn may_lose(&self) -> bool {
+        self.known.values().any(|node| !node.sync_period.is_zero())
+    }
+
+    /// Returns whether the ring is known to differ from the recorded one.
+    fn has_other_ring(&self) -> bool {
+        self.has_ring_changed && self.recorded_ring.is_none()
     }
 
     /// Limits a loss to a row's own replicas only in the recorded ring. In any other, the row may
@@ -110,8 +153,11 @@ impl Restarts {
     fn update_ring(&mut self, nodes: &Nodes) {
         if let Some(ring) = &nodes.ring {
             let outdated = self.recorded_ring.take_if(|recorded| *recorded != ring.checksum());
+            let previous = self.ring.replace(ring.clone());
+            let differs = previous.is_some_and(|old| old.checksum() != ring.checksum());
+
             self.has_ring_changed |= outdated.is_some();
-            self.ring = Some(ring.clone());
+            self.ring_changes += u64::from(outdated.is_some() || differs);
         }
 
         let is_recorded = nodes.ring.is_some() && self.recorded_ring.is_some();
@@ -125,122 +171,64 @@ impl Restarts {
         };
     }
 
-    /// Brings the known nodes and the overlaps up to date.
-    fn update(&mut self, nodes: &Nodes, groups: &[Group<'_>]) {
+    /// Brings the known nodes up to date, and opens their starts.
+    fn update(
+        &mut self,
+        nodes: &Nodes,
+        groups: &[Group<'_>],
+        requested: Duration,
+        arrived: Duration,
+    ) {
+        let could_lose = self.may_lose();
+        let before = self.known.clone();
         self.known.retain(|id, _| nodes.all.contains_key(id));
-        for overlap in &mut self.overlaps {
-            overlap.partners.retain(|partner| match nodes.all.get(partner) {
-                // A partner with the same start time has been running all along.
-                Some(Some(new)) => {
-                    self.known.get(partner).is_none_or(|old| old.started != new.started)
-                }
-                Some(None) => true,
-                // For a moment, a new node can be listed beside the one that it replaces.
-                None => !overlap.is_new,
-            });
+        for (id, status) in nodes.responses() {
+            self.known.insert(id, status);
+            self.responded.insert(id, requested);
         }
 
         // The first poll has no earlier start times to compare with.
-        let groups = if self.known.is_empty() { &[] } else { groups };
-        let could_lose_before = self.may_lose();
-        let overlaps = self.find_overlaps(nodes, groups);
+        if before.is_empty() {
+            return;
+        }
+        // Without a ring, only the host IDs show that rows have moved.
+        self.ring_changes += u64::from(self.known.keys().ne(before.keys()));
+
         // A restart is harmless if all nodes sync every write. That must hold both before and after
-        // `find_overlaps` has updated the known nodes, because a restart can change the setting.
-        if could_lose_before || self.may_lose() {
-            self.overlaps.extend(overlaps);
-        }
-
-        // The remaining partners that are not silent have restarted, or were removed.
-        self.overlaps.retain(|overlap| overlap.partners.len() >= overlap.needed);
-        for overlap in &mut self.overlaps {
-            let down = overlap.partners.iter().filter(|id| !nodes.is_silent(**id)).count();
-            overlap.needed = overlap.needed.saturating_sub(down);
-            overlap.partners.retain(|id| nodes.is_silent(*id));
-        }
-    }
-
-    /// Returns the `hidden` nodes, and the silent partners of the overlaps.
-    fn in_doubt(&self, hidden: &Hidden) -> BTreeSet<Uuid> {
-        let partners = self.overlaps.iter().flat_map(|overlap| &overlap.partners);
-        partners.chain(&hidden.nodes).copied().collect()
-    }
-
-    /// Returns whether the silent partners of the overlaps count as having been down. `silence` is
-    /// `None` if there is no need to decide that yet.
-    fn are_partners_down(&mut self, silence: Option<Silence>, now: Duration) -> bool {
-        if silence == Some(Silence::Unexplained) {
-            // A skip is safe, whereas waiting for a dead node would be an outage.
-            return now.saturating_sub(*self.unexplained_since.get_or_insert(now)) >= MAX_SILENCE;
-        }
-        self.unexplained_since = None;
-        silence == Some(Silence::Down)
-    }
-
-    /// Turns the overlaps that have reached their limit into losses. Rows that skip anyway need not
-    /// wait for the partners of their other overlaps.
-    fn judge_overlaps(&mut self, are_partners_down: bool, lost: &mut LostRows) {
-        for overlap in self.overlaps.iter().filter(|it| it.needed == 0 || are_partners_down) {
-            lost.add(&overlap.rows, overlap.started);
-        }
-
-        for overlap in std::mem::take(&mut self.overlaps) {
-            if lost.includes(&overlap.rows) {
-                lost.add(&overlap.rows, overlap.started);
-            } else {
-                self.overlaps.push(overlap);
-            }
-        }
-        if self.overlaps.is_empty() {
-            self.unexplained_since = None;
-        }
-    }
-
-    /// Returns whether any node acknowledges writes before they are on disk.
-    fn may_lose(&self) -> bool {
-        self.known.values().any(|node| !node.sync_period.is_zero())
-    }
-
-    /// Updates the known nodes, and returns an overlap for each group of each node that has started.
-    /// One with too few partners counts as harmless, because the remaining replicas normally have
-    /// the writes that the others have lost.
-    fn find_overlaps(&mut self, nodes: &Nodes, groups: &[Group<'_>]) -> Vec<Overlap> {
-        let responses = nodes.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)));
-        let mut responses: Vec<_> = responses.collect();
-
-        // Take the nodes that kept running first, and then the restarts in order, so that each
-        // restart is judged by the nodes that were up before it.
-        let is_unchanged =
-            |id: &Uuid, started| self.known.get(id).is_some_and(|old| old.started == started);
-        responses.sort_by_key(|(id, new)| (!is_unchanged(id, new.started), new.started));
-
-        let mut overlaps = Vec::new();
-        for (id, new) in responses {
-            let old = self.known.insert(id, new);
-            if old.is_some_and(|old| old.started == new.started) {
+        // it, because a restart can change the setting.
+        let can_lose = could_lose || self.may_lose();
+        for (id, status) in nodes.responses() {
+            let early_pass = self.early_passes.remove(&id);
+            if !can_lose || before.get(&id).is_some_and(|old| old.started == status.started) {
                 continue;
             }
 
-            let is_new = old.is_none();
-            let was_up = |other: &Uuid| match self.known.get(other) {
-                Some(status) => status.seen > new.started,
-                // Of nodes that are seen for the first time, none counts against another.
-                None => is_new,
-            };
-
-            // A new node has lost nothing by itself, even if it is the only replica.
-            let can_lose = |group: &&Group<'_>| !is_new || group.limit > 1;
-            for group in groups.iter().filter(|group| group.nodes.contains(&id)).filter(can_lose) {
-                let others = group.nodes.iter().copied().filter(|other| *other != id);
-                overlaps.push(Overlap {
-                    started: new.started,
-                    is_new,
-                    partners: others.filter(|other| !was_up(other)).collect(),
-                    needed: group.limit - 1,
-                    rows: group.rows.clone(),
-                });
+            self.starts.open(id, status.started, groups, |id| before.contains_key(id));
+            // After a change of the ring, a node that has crashed too may be gone.
+            let counts =
+                |pass: &EarlyPass| pass.follows(&status, arrived) && !self.has_other_ring();
+            if let Some(pass) = early_pass.filter(counts) {
+                self.starts.repair(id, &pass.steady);
             }
         }
-        overlaps
+    }
+
+    /// Returns the `hidden` nodes, and the silent partners of the open starts.
+    fn in_doubt(&self, hidden: &Hidden) -> BTreeSet<Uuid> {
+        self.starts.doubted().chain(&hidden.nodes).copied().collect()
+    }
+
+    /// Returns whether the silent partners of the open starts count as down. `silence` is `None` if
+    /// there is no need to decide that yet.
+    fn are_partners_down(&mut self, silence: Option<Silence>, now: Duration) -> bool {
+        if silence != Some(Silence::Unexplained) {
+            self.unexplained_since = None;
+            return silence == Some(Silence::Down);
+        }
+
+        // A skip is safe, whereas waiting for a dead node would be an outage.
+        self.unexplained_since.get_or_insert(now);
+        self.unexplained_since.take_if(|since| now.saturating_sub(*since) >= MAX_SILENCE).is_some()
     }
 }
 
@@ -274,6 +262,7 @@ mod tests {
             restarts.observe(
                 &Nodes { replicas, all, silence: Silence::Down, ..Nodes::default() },
                 Duration::from_secs(seen.unsigned_abs()),
+                Duration::from_secs(seen.unsigned_abs()),
             )
         });
         findings.skip(1).collect()
@@ -289,14 +278,16 @@ mod tests {
         let status = |started| (started > 0).then_some(NodeStatus::new(started, seen, sync_period));
         let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
         let pairs = [[0, 1], [2, 3]].map(|pair| pair.map(Uuid::from_u128).into());
-        let ring = Ring::new(&(0..).zip(pairs).collect(), |_| 0).map(Arc::new);
+        let ring = Ring::new(&(0..).zip(pairs).collect(), |_, _| 0).map(Arc::new);
         Nodes { replicas: 2, all, ring, silence: Silence::Down, ..Nodes::default() }
     }
 
     #[test]
     fn s24_a_dead_node_counts_only_for_the_nodes_that_share_its_rows() {
         let mut restarts = Restarts::default();
-        let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
+        let mut observe = |seen, starts| {
+            restarts.observe(&two_pairs(seen, starts), Duration::ZERO, Duration::ZERO)
+        };
         for (seen, starts) in [(100, [1; 4]), (110, [0, 1, 1, 0]), (130, [120, 1, 1, 0])] {
             assert!(observe(seen, starts).is_harmless());
         }
@@ -307,16 +298,19 @@ mod tests {
     #[test]
     fn s24_a_node_that_was_never_reached_counts_as_unseen() {
         let mut restarts = Restarts::default();
-        let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
+        let mut observe = |seen, starts| {
+            restarts.observe(&two_pairs(seen, starts), Duration::ZERO, Duration::ZERO)
+        };
         assert!(!observe(100, [1, 1, 0, 0]).is_conclusive());
         assert!(observe(110, [1, 1, 1, 0]).is_harmless());
-        assert_eq!(observe(140, [1, 1, 131, 130]).loss(), Some(130));
+        assert_eq!(observe(140, [1, 1, 131, 130]).loss(), Some(131));
     }
 
     #[test]
-    fn s24_restarts_in_turn_are_no_loss_even_if_seen_late() {
-        let views = [(112, [0, 1, 1]), (115, [0, 0, 1]), (117, [110, 0, 1]), (135, [110, 130, 1])];
-        assert_eq!(losses(3, 10, &views), [0; 0]);
+    fn s24_restarts_in_turn_are_a_loss_without_a_pass_between_them() {
+        let views = [(112, [0, 1, 1]), (115, [110, 1, 1]), (135, [110, 130, 1])];
+        assert_eq!(losses(3, 10, &views[..2]), [0; 0]);
+        assert_eq!(losses(3, 10, &views), [130]);
         assert_eq!(losses(1, 10, &views), [110, 130], "a single replica has no other copy");
     }
 
@@ -328,11 +322,6 @@ mod tests {
         assert!(findings(3, 0, &power_loss).iter().all(Finding::is_conclusive));
         let beside_dead_node = [(110, [1, 1, 0]), (135, [130, 1, 0]), (136, [130, 1, 0])];
         assert_eq!(losses(3, 10, &beside_dead_node), [130]);
-    }
-
-    #[test]
-    fn s24_a_node_that_was_last_seen_in_the_second_of_a_start_may_have_crashed() {
-        assert_eq!(losses(3, 10, &[(107, [0, 100, 1]), (108, [0, 100, 1])]), [100]);
     }
 
     #[test]

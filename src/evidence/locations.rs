@@ -455,6 +455,32 @@ impl Locations {
         own.into_iter().chain([parent]).collect()
     }
 
+    /// Raises only the watermark in the store's own table.
+    #[boxed]
+    pub(crate) async fn raise_own(
+        &self,
+        state: &WatermarkState,
+        row: &Row,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let instance = self.identity_of(state, deadline).await?.instance;
+        self.write_own(state, DurableWatermark::new(*row, instance), deadline).await
+    }
+
+    async fn write_own(
+        &self,
+        state: &WatermarkState,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let Some(own) = self.own() else { return Ok(()) };
+        let identity = self.identity(deadline).await?.with_instance(watermark.instance);
+        let scope = own.scope(&identity, state.parent_name());
+        own.raise(&scope, &state.name, watermark, deadline).await?;
+        state.note_stored(watermark);
+        Ok(())
+    }
+
     /// Gives every location the watermark of a parent row. After a restore, it tells which
     /// sequences have keys there, and which store instances those belong to.
     pub(crate) async fn raise_parent(
@@ -524,6 +550,7 @@ impl Locations {
                 state.note_stored(watermark);
                 true
             }
+            Upkeep::Coalesced if state.has_stored(&watermark.row) => true,
             Upkeep::Coalesced => match state.plan_write(watermark, urgency) {
                 WriteTime::Now => false,
                 WriteTime::Scheduled => true,
@@ -558,13 +585,9 @@ impl Locations {
         state: &WatermarkState,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let Some(own) = self.own() else { return Ok(()) };
         for watermark in state.deferred() {
-            let identity = self.identity(deadline).await?.with_instance(watermark.instance);
-            let scope = own.scope(&identity, state.parent_name());
-            own.raise(&scope, &state.name, watermark, deadline).await?;
+            self.write_own(state, watermark, deadline).await?;
             state.remove_deferred(watermark);
-            state.note_stored(watermark);
         }
         Ok(())
     }

@@ -99,6 +99,11 @@ impl WatermarkState {
         lock(&self.inner).last_read = Some((sent, watermarks));
     }
 
+    /// Keeps the next reservation from sharing the latest read.
+    pub(crate) fn forget_last_read(&self) {
+        lock(&self.inner).last_read = None;
+    }
+
     /// Returns the decisions that were read last, if they are recent enough to share.
     pub(crate) fn recent_decisions(&self) -> Option<Decisions> {
         let (sent, decisions) = **lock(&self.inner).decisions.as_ref()?;
@@ -234,6 +239,12 @@ impl WatermarkState {
         if self.parent.is_none() {
             watermark.merge_into(&mut lock(&self.inner).stored);
         }
+    }
+
+    /// Returns whether the store's own table is known to have exactly the watermark of `row`.
+    pub(crate) fn has_stored(&self, row: &Row) -> bool {
+        let is_same = |stored: &DurableWatermark| stored.row.timestamp == row.timestamp;
+        lock(&self.inner).stored.iter().any(is_same)
     }
 
     pub(crate) fn stored(&self) -> Vec<DurableWatermark> {

@@ -9,12 +9,13 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::checks::Opened;
+use super::replicas::soon;
 use super::retry::{Retry, halfway_to};
 use super::{Answer, IfDown, Protocol};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};
 use crate::runtime::{Backoff, boxed};
-use crate::store::{Row, Swapped};
+use crate::store::{Hearing, Partition, Reply, Row, StoreError, Swapped};
 use crate::values::Definition;
 
 /// Who has won the race to write a creation record.
@@ -162,7 +163,33 @@ impl Protocol {
         }
 
         let mut retry = Retry::until(deadline);
-        self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await
+        self.retry_read(&mut retry, |p, until| Box::pin(p.confirm_absent(until))).await
+    }
+
+    /// Asks every replica for the sequence, or all others if exactly one is down (S42).
+    async fn confirm_absent(&self, deadline: Instant) -> Result<bool, StoreError> {
+        let name = self.name();
+        let error = match self.store.confirm_absent(name, deadline).await {
+            Err(error) if error.is_transient() => error,
+            answer => return answer,
+        };
+
+        let Some(replicas) = self.store.replicas() else { return Err(error) };
+        let Ok(nodes) = self.handle.poll_nodes(soon(deadline)).await else { return Err(error) };
+        let holders = nodes.replicas_of(Partition::Row, name);
+        let silent = &holders & &nodes.silent_ids();
+        if silent.len() != 1 {
+            return Err(error);
+        }
+
+        for partition in [Partition::Creation, Partition::Row] {
+            let hearing = Hearing::new(partition, &holders, &silent);
+            let replies = hearing.send(replicas, name, deadline).await?;
+            if replies.iter().any(|reply| *reply != Reply::Absent) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Writes the creation record and row, atomically if the store supports that.

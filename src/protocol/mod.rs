@@ -87,10 +87,11 @@
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
 //! | S37 | Writes count as lost only if no replica has them | `replicas.rs`, `store/cql/replicas.rs` |
-//! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `skip/read_repair.rs` |
+//! | S38 | A start time or a ring is recorded only after a read of the affected rows from all replicas | `skip/worker/pass.rs`, `crashes/passes.rs` |
 //! | S39 | A restore that one sequence proves stops the others too | `checks/restore.rs` |
 //! | S40 | Quorum reads may open a healthy sequence, but only serial reads find fault with one | `checks/open.rs` |
 //! | S41 | What a host learns on a copy of a cluster never applies to the original | `evidence/sections/` |
+//! | S42 | Beside a replica that may have lost writes, an attempt first hears from the others | `skip/suspects.rs`, `crashes/suspects.rs`, `store/hearing.rs` |
 
 mod attempt;
 pub(crate) mod checks;
@@ -117,7 +118,7 @@ mod turn;
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use tokio::time::Instant;
 
 use self::attempt::Attempt;
@@ -234,14 +235,15 @@ impl Protocol {
             // 3 to 6. Write with a new UUID, so that no other write can pass for this one (S2).
             let new = LamportTimestamp::new(value, self.rng.attempt()?);
             let mut pending = Pending::begin(self, &old.row, new, fields);
-            let attempt = match self.attempt(&old.row, new, turn, &mut retry, &mut pending).await {
-                Ok(Attempt::Ours) => {
-                    // The protection may wait for the disks, which must not delay other clients.
-                    turn.leave().await;
-                    self.protect(&steps, &old.row, new, &mut retry).await
-                }
-                other => other,
-            };
+            let attempt =
+                match self.attempt(&old.row, new, &steps, turn, &mut retry, &mut pending).await {
+                    Ok(Attempt::Ours) => {
+                        // The protection may wait for the disks, which must not delay other clients.
+                        turn.leave().await;
+                        self.protect(&steps, &old.row, new, &mut retry).await
+                    }
+                    other => other,
+                };
             pending.end(matches!(attempt, Ok(Attempt::Ours)));
             self.contention.end_attempt();
 
@@ -270,6 +272,7 @@ impl Protocol {
         &self,
         old: &Row,
         target: LamportTimestamp,
+        steps: &Move<'_>,
         turn: &mut Turn<'_>,
         retry: &mut Retry,
         pending: &mut Pending<'_>,
@@ -281,7 +284,9 @@ impl Protocol {
         match response {
             // 4. Applied: confirm it with a read, while the next client gets ready.
             Ok(Swapped::Applied) => {
-                join(self.confirm_applied(old, target, retry), turn.leave()).await.0
+                let beside =
+                    steps.while_confirming(Row { timestamp: target, ..*old }, retry.deadline);
+                join3(self.confirm_applied(old, target, retry), beside, turn.leave()).await.0
             }
             // 5. Not applied: another client has won the race.
             Ok(Swapped::NotApplied { found }) => {
@@ -321,5 +326,10 @@ impl Start {
 
     pub(crate) fn known(row: Row) -> Self {
         Self { row, is_fresh: false }
+    }
+
+    /// Moves up to a timestamp that a replica has, if that is ahead.
+    pub(crate) fn at_least(self, found: LamportTimestamp) -> Self {
+        hinted(&self.row, found).map_or(self, Self::known)
     }
 }

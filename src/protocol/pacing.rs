@@ -38,6 +38,12 @@ pub(crate) trait Pacing: Send + Sync {
         None
     }
 
+    /// Returns until when the reservations of this sequence wait, or have waited, for the cluster to
+    /// regard a silent replica as down (S42).
+    fn replica_wait(&self, _name: &SequenceName) -> Option<Instant> {
+        None
+    }
+
     /// Returns whether the IDs of a sequence are held back for the disks, and not for an outage.
     fn is_waiting(&self, _name: &SequenceName) -> bool {
         false

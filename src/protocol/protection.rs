@@ -76,6 +76,17 @@ pub(crate) trait Gate: Send + Sync {
         Box::pin(checks.compare_with_evidence(start, retry))
     }
 
+    /// Sends requests beside the read that confirms an applied write, so that
+    /// [`after_write`](Self::after_write) need not wait for them. Failures are ignored.
+    fn while_confirming<'a>(
+        &'a self,
+        _checks: &'a Checks<'_>,
+        _new: Row,
+        _deadline: Instant,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(ready(()))
+    }
+
     /// Decides whether the IDs of a confirmed write from `old` to `new` may be issued. After an
     /// error, they may not.
     fn after_write<'a>(

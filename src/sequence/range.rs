@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::generator::Generator;
 use super::in_flight::Share;
-use super::timeout::Timeout;
+use super::timeout::{Timeout, is_transient};
 use crate::error::Error;
 use crate::protocol::Request;
 use crate::protocol::pacing::{Room, warn_that_others_wait};
@@ -101,7 +101,11 @@ impl Generator {
             // S33: a range that has been reserved in time may still wait for the disk.
             let end = deadline + self.protocol.protection().max_wait();
             match timeout_at(end + GRACE, outcome).await {
-                Ok(Ok(outcome)) => return outcome.map_err(|error| self.classify(error)),
+                Ok(Ok(Ok(outcome))) => return Ok(outcome),
+                Ok(Ok(Err(error))) if is_transient(&error) && timeout.await_replica() => {
+                    timeout.tolerate(error)?;
+                }
+                Ok(Ok(Err(error))) => return Err(self.classify(timeout.worst(error))),
                 // The task panicked, which is safe to retry, or timed out waiting for a permit.
                 Ok(Err(_)) => timeout.pause().await?,
                 Err(_) => return Err(runtime::abandoned(&self.protocol.state.location)),

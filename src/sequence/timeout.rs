@@ -16,8 +16,12 @@ pub(crate) struct Timeout<'a> {
     protocol: &'a Protocol,
     began: Instant,
     pub(crate) deadline: Instant,
+    /// The time that the call may take, apart from the waits of the protection.
+    allowed: Duration,
     /// Whether the deadline includes a wait for the disk.
     is_extended: bool,
+    /// Whether it includes a wait for a silent replica.
+    has_awaited_replica: bool,
     /// Why the last reservation failed, unless an earlier one had an unknown outcome.
     last: Option<Error>,
 }
@@ -27,11 +31,14 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 impl<'a> Timeout<'a> {
     pub(crate) fn new(protocol: &'a Protocol, began: Instant, timeout: Duration) -> Self {
+        let allowed = protocol.handle.limit_timeout(timeout);
         Self {
             protocol,
             began,
-            deadline: began + protocol.handle.limit_timeout(timeout),
+            deadline: began + allowed,
+            allowed,
             is_extended: false,
+            has_awaited_replica: false,
             last: None,
         }
     }
@@ -60,7 +67,7 @@ impl<'a> Timeout<'a> {
 
     /// Remembers a transient failure as the cause of a later timeout. Returns any other failure.
     pub(crate) fn tolerate(&mut self, error: Error) -> Result<(), Error> {
-        if !error.is_retryable() && !error.is_unknown() {
+        if !is_transient(&error) {
             return Err(error);
         }
 
@@ -83,9 +90,29 @@ impl<'a> Timeout<'a> {
         }
     }
 
+    /// S42: starts the timeout again at the end of a wait for a silent replica, once. Returns whether
+    /// that has given the call more time.
+    pub(crate) fn await_replica(&mut self) -> bool {
+        let protocol = self.protocol;
+        if self.has_awaited_replica || protocol.parent.is_some() {
+            return false;
+        }
+
+        let end = protocol.protection().replica_wait(protocol.name());
+        let extended = end.map(|end| end + self.allowed).filter(|at| *at > self.deadline);
+        self.has_awaited_replica = extended.is_some_and(|at| at > Instant::now());
+        self.deadline = extended.unwrap_or(self.deadline);
+        self.has_awaited_replica
+    }
+
+    /// Returns `error`, unless an earlier reservation of this call had an unknown outcome (S3).
+    pub(crate) fn worst(&mut self, error: Error) -> Error {
+        self.last.take().filter(|last| last.is_unknown() && error.is_retryable()).unwrap_or(error)
+    }
+
     /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self) -> Result<(), Error> {
-        if Instant::now() >= self.deadline {
+        if Instant::now() >= self.deadline && !self.await_replica() {
             self.extend();
         }
         if Instant::now() < self.deadline {
@@ -103,4 +130,9 @@ impl<'a> Timeout<'a> {
         let waited = self.began.elapsed();
         Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
+}
+
+/// Returns whether another reservation may succeed after `error`.
+pub(super) fn is_transient(error: &Error) -> bool {
+    error.is_retryable() || error.is_unknown()
 }

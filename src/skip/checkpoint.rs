@@ -129,6 +129,13 @@ impl Guard {
         self.await_disk(era, &[(name.clone(), *row)]).await
     }
 
+    /// Returns whether a skip is already known to pass `row`, so that [`cover`](Self::cover) will
+    /// not wait for the disks.
+    pub(super) fn is_covered(&self, name: &SequenceName, row: &Row) -> bool {
+        let ids = row.definition().ids_between(self.synced_behind(name, row), row.timestamp.value);
+        self.max_wait().is_zero() || ids <= MARGIN_IDS
+    }
+
     /// Waits until a skip would pass the confirmed `row`.
     pub(super) async fn cover(
         &self,

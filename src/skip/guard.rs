@@ -16,7 +16,10 @@ use uuid::Uuid;
 
 use super::checkpoint::SyncProgress;
 use super::reachability::UNREACHABLE_HINT;
-use crate::crashes::{Era, Finding, Losses, LostRows, MIN_RESTART, POLL_TIMEOUT, Restarts};
+use super::suspects::Waits;
+use crate::crashes::{
+    Era, Finding, Losses, LostRows, MIN_RESTART, POLL_TIMEOUT, Pass, Restarts, Survey,
+};
 use crate::evidence::declaration::refused;
 use crate::evidence::{Declaration, Locations};
 use crate::protocol::obstacle::ways_to_allow_keys;
@@ -86,6 +89,10 @@ struct State {
     synced: BTreeMap<SequenceName, SyncProgress>,
     /// When each sequence last began to wait for the disk.
     waits: BTreeMap<SequenceName, Instant>,
+    /// The waits until the cluster regards silent nodes as down (S42).
+    replica_waits: Waits,
+    /// Whether the journal may lack a start time or the ring, and the worker is dealing with that.
+    is_recording: bool,
     losses: u64,
     loss_time: i64,
     /// The rows that have had a loss since all sequences were last dealt with.
@@ -446,12 +453,16 @@ impl Guard {
             state.restarts.recorded_ring = recorded.ring;
         }
 
-        let Finding { lost, unwatched } = state.restarts.observe(nodes, requested);
+        let was_repaired = state.restarts.unrepaired().is_empty();
+        let Finding { lost, unwatched } =
+            state.restarts.observe(nodes, requested, self.clock.elapsed());
         let loss_time = lost.latest(None);
         if let Some(time) = loss_time {
             state.add_loss(&lost, time);
         }
         state.renew_view(nodes, unwatched, requested);
+        state.replica_waits.observe(nodes);
+        state.is_recording |= was_repaired && !state.restarts.unrepaired().is_empty();
         drop(state);
 
         self.changes.notify_waiters();
@@ -479,12 +490,14 @@ impl Guard {
 
         let is_known = self.check_any_view(&state).is_ok();
         let complete_view = self.check_view(&state, None).ok();
-        let ring = complete_view.and_then(|view| view.ring);
+        let unrepaired = state.restarts.unrepaired();
+        let ring = complete_view.filter(|_| unrepaired.is_empty()).and_then(|view| view.ring);
         is_known.then(|| Losses {
             count: state.losses,
             era: state.era_of(None),
             at: state.loss_time,
             nodes: state.restarts.known.clone(),
+            unrepaired,
             is_complete: complete_view.is_some(),
             new_ring: ring.filter(|_| ring != state.restarts.recorded_ring),
             rows: state.lost.clone(),
@@ -517,6 +530,60 @@ impl Guard {
         if state.losses == losses.count {
             state.settled = Some(losses.count);
             state.lost = Arc::default();
+            self.changes.notify_waiters();
+        }
+    }
+}
+
+/// Suspect replicas (S42), and the passes that end the suspicion (S38).
+impl Guard {
+    /// Surveys the replicas of a sequence for an attempt that begins now.
+    pub(super) fn survey(&self, name: &SequenceName) -> Result<Survey, StoreError> {
+        let state = lock(&self.state);
+        self.demand.notify_one();
+        let survey = |nodes| state.restarts.survey(name, nodes, self.clock.elapsed());
+        state.latest_poll.as_ref().and_then(survey).ok_or_else(|| state.lack_of_view())
+    }
+
+    /// Returns whether no replica can have crashed and served again since `survey`.
+    pub(super) fn is_uninterrupted(&self, survey: &Survey) -> bool {
+        lock(&self.state).restarts.is_uninterrupted(survey, self.clock.elapsed())
+    }
+
+    pub(super) fn with_waits<T>(&self, apply: impl FnOnce(&mut Waits) -> T) -> T {
+        apply(&mut lock(&self.state).replica_waits)
+    }
+
+    /// Returns the pass that is due, if there is one.
+    pub(super) fn due_pass(&self) -> Option<Pass> {
+        let state = lock(&self.state);
+        let nodes = state.latest_poll.as_ref().filter(|_| self.skips())?;
+        state.restarts.due_pass(nodes, self.clock.elapsed())
+    }
+
+    /// Returns a pass for a node that serves as a replica, unless that has responded by now.
+    pub(super) fn early_pass(&self, id: Uuid) -> Option<Pass> {
+        let state = lock(&self.state);
+        let nodes = state.latest_poll.as_ref().filter(|nodes| nodes.is_silent(id))?;
+        Some(state.restarts.early_pass(id, nodes, self.clock.elapsed()))
+    }
+
+    /// Takes in a pass that has just ended, once a recent poll shows which nodes were steady.
+    pub(super) async fn finish_pass(&self, pass: &Pass) {
+        let ended = self.clock.elapsed();
+        self.await_view(Instant::now() + POLL_TIMEOUT).await;
+        lock(&self.state).restarts.finish(pass, ended);
+        self.changes.notify_waiters();
+    }
+
+    /// Returns whether a command should wait for a pass and its record.
+    pub(super) fn is_recording(&self) -> bool {
+        lock(&self.state).is_recording
+    }
+
+    /// Ends that wait, because the record is written or cannot be written soon.
+    pub(super) fn end_recording(&self) {
+        if std::mem::take(&mut lock(&self.state).is_recording) {
             self.changes.notify_waiters();
         }
     }

@@ -24,17 +24,26 @@
 //!    discard their buffered IDs (S20), and the next reservation proceeds.
 //! 5. **The new start times are recorded** once all sequences have skipped. A client that starts
 //!    before that compares the nodes with the old ones, and so notices the crash too.
-//! 6. **Running clients read every row from all replicas,** so that none stays stale (S38,
-//!    `read_repair.rs`).
+//!
+//! # A crash of one replica
+//!
+//! One restart among several replicas needs no skip, because the others still have its writes. But
+//! one of them may have missed a write, and form a quorum with the restarted one.
+//!
+//! 1. **A replica is *suspect* while it is silent or has a new start time.** Each attempt then first
+//!    hears from the other replicas, and is burned if it may have spanned a restart (S42,
+//!    `suspects.rs`).
+//! 2. **A *pass* reads its rows from all replicas,** which gives it the lost writes. Only then is
+//!    the start time recorded (S38, `worker/pass.rs`).
+//! 3. **A second suspect before that is a possible loss,** as above.
 //!
 //! # Assumptions and limits
 //!
-//! Step 1 cannot observe the disks. It assumes that a write is on disk once the nodes have kept
+//! The margin cannot observe the disks. It assumes that a write is on disk once the nodes have kept
 //! running for their configured sync period and an allowance for the sync itself.
 //!
-//! Step 2 assumes that no node crashes and serves again within 3 seconds, for which a poll stays
-//! valid, and that the nodes' clocks agree within a few seconds. It also takes the crash of one
-//! replica among several to be harmless, which is wrong if another has just missed a write.
+//! The polls assume that no node crashes and serves again within 3 seconds, for which a poll stays
+//! valid. Checkpoints and records of skips assume that the nodes' clocks agree within a few seconds.
 //! `docs/guarantee.md` describes the cases that remain, including three crashes in close
 //! succession.
 //!
@@ -50,14 +59,14 @@ mod gate;
 mod guard;
 mod operation;
 mod reachability;
-mod read_repair;
 mod room;
+mod suspects;
 mod watch;
 mod worker;
 
 use std::sync::Arc;
 
-use futures_util::future::join3;
+use futures_util::future::join;
 
 use self::gate::EraGate;
 use self::guard::Guard;
@@ -88,10 +97,9 @@ impl SkipAhead {
 
         let tasks = store.tasks();
         let worker = Worker::new(store.clone(), guard.clone(), entropy.clone());
-        join3(
+        join(
             tasks.supervise("node watcher", |_| guard.watch()),
             tasks.supervise("recovery", |start| worker.run(start)),
-            tasks.supervise("read repair", |start| read_repair::run(store, guard, start)),
         )
         .await;
     }

@@ -23,6 +23,9 @@ use crate::values::SequenceName;
 /// How long a command works on the skips of other sequences, at least, before it reserves.
 const TIME_FOR_OTHERS: Duration = Duration::from_secs(2);
 
+/// How long a command waits for a pass. One that exits earlier leaves all of it to the next client.
+const TIME_FOR_PASS: Duration = Duration::from_secs(60);
+
 /// An operation that began when no skip was due.
 struct Admitted {
     guard: Arc<Guard>,
@@ -46,6 +49,10 @@ pub(super) async fn enter(
         let error = match guard.admit(name) {
             Ok(None) => return Ok(None),
             Ok(Some(era)) => {
+                // A command acts on what a quorum shows, such as the final value of a drop.
+                if name.is_none() {
+                    await_pass(guard).await;
+                }
                 let catalog = Catalog { entropy: entropy.clone(), timeout, ..Catalog::new(store) };
                 let delay = skip_began.map_or(Duration::ZERO, |since| since.elapsed());
                 return Ok(Some(Box::new(Admitted { guard: guard.clone(), catalog, era, delay })));
@@ -123,7 +130,21 @@ impl DiskWatch for Admitted {
                 guard.changed().await;
             }
         };
-        Box::pin(async { drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), all).await) })
+        Box::pin(async {
+            drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), all).await);
+            await_pass(guard).await;
+        })
+    }
+}
+
+/// Waits until a pass that is due has ended and is recorded, or has failed (S38).
+async fn await_pass(guard: &Guard) {
+    let end = Instant::now() + TIME_FOR_PASS;
+    // Nothing is recorded before the skips, which only their own callers wait for.
+    let can_finish = |losses: Losses| losses.is_complete && guard.is_settled(&losses);
+    while guard.is_recording() && guard.losses().is_some_and(can_finish) && Instant::now() < end {
+        guard.demand.notify_one();
+        guard.changed().await;
     }
 }
 

@@ -32,6 +32,13 @@ impl Pacing for SkipAhead {
         self.guard.last_wait(name)
     }
 
+    fn replica_wait(&self, name: &SequenceName) -> Option<Instant> {
+        // With any other obstacle, the cluster's verdict on a silent node would not help.
+        self.guard.admit(Some(name)).ok()??;
+        let survey = self.guard.survey(name).ok()?;
+        self.guard.with_waits(|waits| waits.end(&survey.suspects))
+    }
+
     fn is_waiting(&self, name: &SequenceName) -> bool {
         // Without a view of the nodes, the cause of a delay is an outage.
         let Some(losses) = self.guard.losses() else { return false };

@@ -18,6 +18,7 @@ mod address;
 mod cluster;
 #[cfg(feature = "cassandra")]
 pub mod cql;
+mod hearing;
 mod key_row;
 mod lease;
 #[cfg(feature = "__memory-store")]
@@ -46,6 +47,7 @@ use uuid::Uuid;
 
 pub use self::cluster::Cluster;
 pub(crate) use self::cluster::{Checked, check_wrapped};
+pub(crate) use self::hearing::Hearing;
 pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::notice::notices_of;
@@ -70,7 +72,7 @@ pub(crate) mod internal {
     pub use super::address::address;
     pub use super::cluster::{ClusterBackend, ProtectionNote};
     pub use super::nodes::{NodeStatus, Nodes, Silence};
-    pub use super::replicas::Replicas;
+    pub use super::replicas::{Level, Partition, ReplicaRead, Replicas, Reply};
     pub use super::ring::Ring;
     pub use super::waiting_list::{Ticket, WaitingList};
 }

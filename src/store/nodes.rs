@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::{Ring, StoreError};
+use super::{Partition, Ring, StoreError};
+use crate::values::SequenceName;
 
 /// The nodes of a cluster, as one client sees them.
 #[derive(Clone, Debug, Default)]
@@ -57,6 +58,19 @@ impl Nodes {
 
     pub(crate) fn silent_ids(&self) -> BTreeSet<Uuid> {
         self.all.keys().copied().filter(|id| self.is_silent(*id)).collect()
+    }
+
+    /// Returns the nodes that have responded.
+    pub(crate) fn responses(&self) -> impl Iterator<Item = (Uuid, NodeStatus)> {
+        self.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)))
+    }
+
+    /// Returns the nodes that may hold a partition of a sequence.
+    pub(crate) fn replicas_of(&self, partition: Partition, name: &SequenceName) -> BTreeSet<Uuid> {
+        match &self.ring {
+            Some(ring) => ring.replicas_of(partition, name),
+            None => self.all.keys().copied().collect(),
+        }
     }
 
     /// Returns how many nodes that were down together count as a loss for the whole store (S24).

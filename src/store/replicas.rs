@@ -4,7 +4,55 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{DurableWatermark, Row, StoreFuture};
-use crate::values::SequenceName;
+use crate::values::{LamportTimestamp, SequenceName};
+
+/// The data of a sequence that a cluster replicates as a unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Partition {
+    /// Its row.
+    Row,
+    /// Its creation record, which has the same replicas as its row.
+    Creation,
+    /// Its watermarks in the store's own table, which have replicas of their own.
+    Watermarks,
+}
+
+/// How many replicas must answer a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Level {
+    /// A majority.
+    Quorum,
+    /// Every one.
+    All,
+}
+
+/// A read without consensus, which copies the latest data to the replicas that it uses.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplicaRead {
+    /// What is read.
+    pub partition: Partition,
+    /// From how many replicas.
+    pub level: Level,
+    /// The host ID of the node that must coordinate the read, if that matters.
+    pub coordinator: Option<Uuid>,
+}
+
+/// The response to a [`ReplicaRead`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// The partition has data. For a row, this is its timestamp unless that is incomplete.
+    Found(Option<LamportTimestamp>),
+    /// None of the replicas that were read has any.
+    Absent,
+    /// The coordinator regards too few replicas as alive, and has read nothing.
+    Unavailable,
+}
+
+impl Reply {
+    pub(crate) fn timestamp(self) -> Option<LamportTimestamp> {
+        if let Self::Found(timestamp) = self { timestamp } else { None }
+    }
+}
 
 /// The replicas of a store whose other reads reach only a quorum.
 ///
@@ -18,6 +66,14 @@ pub trait Replicas: Send + Sync {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>>;
+
+    /// Reads one partition of a sequence (S42).
+    fn read_replicas<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Reply>;
 
     /// Reads a row and its creation record, and returns the row.
     fn read_row_from_all<'a>(

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crc::{CRC_64_XZ, Crc};
 use uuid::Uuid;
 
+use super::Partition;
 use crate::values::SequenceName;
 
 const CHECKSUM: Crc<u64> = Crc::<u64>::new(&CRC_64_XZ);
@@ -20,7 +21,7 @@ pub(crate) type Token = i64;
 #[derive(Debug)]
 pub struct Ring {
     replica_sets: BTreeMap<BTreeSet<Uuid>, Rows>,
-    token_of: fn(&SequenceName) -> Token,
+    token_of: fn(Partition, &SequenceName) -> Token,
     checksum: Uuid,
 }
 
@@ -29,7 +30,7 @@ impl Ring {
     /// after the highest one belong to the first range. Returns `None` if there is no range.
     pub fn new(
         ranges: &BTreeMap<i64, BTreeSet<Uuid>>,
-        token_of: fn(&SequenceName) -> i64,
+        token_of: fn(Partition, &SequenceName) -> i64,
     ) -> Option<Self> {
         let wrapped = (&Token::MAX, ranges.values().next()?);
         let mut by_replicas = BTreeMap::<BTreeSet<Uuid>, Vec<(Token, Token)>>::new();
@@ -58,12 +59,12 @@ impl Ring {
     }
 
     pub(crate) fn token_of(&self, name: &SequenceName) -> Token {
-        (self.token_of)(name)
+        (self.token_of)(Partition::Row, name)
     }
 
-    /// Returns the host IDs of the nodes that hold the row of a sequence.
-    pub fn replicas_of(&self, name: &SequenceName) -> BTreeSet<Uuid> {
-        let row = Some(self.token_of(name));
+    /// Returns the host IDs of the nodes that hold a partition of a sequence.
+    pub fn replicas_of(&self, partition: Partition, name: &SequenceName) -> BTreeSet<Uuid> {
+        let row = Some((self.token_of)(partition, name));
         let holders = self.replica_sets().find(|(_, rows)| rows.may_include(row));
         holders.map(|(nodes, _)| nodes.clone()).unwrap_or_default()
     }
@@ -127,7 +128,7 @@ mod tests {
     /// Returns a ring in which the name of a sequence is its token.
     fn ring(ranges: &[(Token, &[u128])]) -> Ring {
         let ranges = ranges.iter().map(|(last, ids)| (*last, nodes(ids))).collect();
-        Ring::new(&ranges, |name| name.as_str().parse().unwrap()).unwrap()
+        Ring::new(&ranges, |_, name| name.as_str().parse().unwrap()).unwrap()
     }
 
     #[test]
@@ -142,7 +143,7 @@ mod tests {
             (i64::MAX, [1, 2]),
         ] {
             let name = token.to_string().parse().unwrap();
-            assert_eq!(ring.replicas_of(&name), nodes(&replicas), "{token}");
+            assert_eq!(ring.replicas_of(Partition::Row, &name), nodes(&replicas), "{token}");
         }
     }
 

@@ -201,14 +201,16 @@ async fn a_reservation_after_an_idle_time_waits_for_at_most_one_poll() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s24_a_rolling_restart_beside_an_idle_client_causes_no_skip() {
+async fn s24_restarts_in_turn_beside_an_idle_client_cause_no_skip() {
     for phase in 0..10 {
         let cluster = Cluster::start(PERIODIC).await;
         let client = cluster.idle_client().await;
         sleep(phase * SECOND / 2).await;
 
+        // These nodes never serve unseen, so each pass has to follow a poll (S38).
         for node in 0..3 {
             cluster.restart(node).await;
+            sleep(SECOND).await;
         }
         assert_eq!(reserve_at_once(&client).await, 2);
         assert_eq!(cluster.alloc().await, 3);

@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 150] = [
+const MUTATIONS: [(&str, CaughtBy); 163] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -149,6 +149,11 @@ const MUTATIONS: [(&str, CaughtBy); 150] = [
     ("open-ignores-lost-change", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
     ("partial-row-adopted", CaughtBy::RuleTests),
+    ("pass-early-beside-suspect", CaughtBy::RuleTests),
+    ("pass-early-omitted", CaughtBy::RuleTests),
+    ("pass-early-outlasts-start", CaughtBy::RuleTests),
+    ("pass-recorded-early", CaughtBy::RuleTests),
+    ("pass-unawaited", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),
     ("reconcile-omits-drop", CaughtBy::ClaimSimulation),
     ("reconcile-omits-keys", CaughtBy::ClaimSimulation),
@@ -175,6 +180,7 @@ const MUTATIONS: [(&str, CaughtBy); 150] = [
     ("restore-proof-erased", CaughtBy::RuleTests),
     ("restore-stops-one", CaughtBy::RuleTests),
     ("ring-fallback-ignores-silence", CaughtBy::RuleTests),
+    ("ring-hides-restart", CaughtBy::RuleTests),
     ("ring-latest-loss-only", CaughtBy::RuleTests),
     ("ring-limit-raised", CaughtBy::RuleTests),
     ("ring-lost-skip-on-disk", CaughtBy::RuleTests),
@@ -189,6 +195,13 @@ const MUTATIONS: [(&str, CaughtBy); 150] = [
     ("strict-buffered", CaughtBy::Simulation),
     ("supervisor-forgets-floor", CaughtBy::ClaimSimulation),
     ("supervisor-never-resumes", CaughtBy::ClaimSimulation),
+    ("suspects-ignored", CaughtBy::RuleTests),
+    ("suspects-one-coordinator", CaughtBy::RuleTests),
+    ("suspects-restart-during-wait", CaughtBy::RuleTests),
+    ("suspects-restart-spanned", CaughtBy::RuleTests),
+    ("suspects-row-unheeded", CaughtBy::RuleTests),
+    ("suspects-timeout-accepted", CaughtBy::RuleTests),
+    ("suspects-watermark-deferred", CaughtBy::RuleTests),
     ("unknown-claimed", CaughtBy::Simulation),
     ("uuid-shared", CaughtBy::Simulation),
     ("watermark-on-arrival", CaughtBy::Simulation),

@@ -30,7 +30,7 @@ use super::protection::{Gate, Ownership, Preparation, Unprotected};
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::evidence::{Declaration, Urgency, Verdict, WatermarkReport};
-use crate::runtime::boxed;
+use crate::runtime::{BoxFuture, boxed};
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
@@ -85,6 +85,11 @@ impl<'a> Move<'a> {
                 Preparation::Repeat(latest) => start = latest,
             }
         }
+    }
+
+    /// Runs the steps beside the read that confirms the applied write of `new`.
+    pub(super) fn while_confirming(&self, new: Row, deadline: Instant) -> BoxFuture<'_, ()> {
+        self.gate.while_confirming(&self.checks, new, deadline)
     }
 
     /// Runs the steps after a confirmed write from `old` to `new`, which decide whether its IDs may

@@ -2,20 +2,21 @@
 //!
 //! `advance.rs` plans and applies the skip of one sequence, this file decides when, and
 //! `schedule.rs` in which order. `progress.rs` shares the result with other clients. A sequence that
-//! cannot skip is stopped.
+//! cannot skip is stopped. `pass.rs` deals with the restarts that need no skip.
 //!
 //! After restarts that may have lost writes (`Losses`), the guard pauses each affected sequence
 //! until this file *releases* it. A *stop* differs from that pause: a client has found something
 //! wrong with the sequence itself.
 
 mod advance;
+mod pass;
 mod progress;
 mod schedule;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::join;
+use futures_util::future::{join, join4};
 use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -74,7 +75,8 @@ impl Worker {
             // The interrupted recoveries are no longer active.
             lock(&self.active).clear();
         }
-        join(self.serve_callers(), self.sweep_when_due()).await;
+        join4(self.serve_callers(), self.sweep_when_due(), self.pass_when_due(), self.pass_early())
+            .await;
     }
 
     async fn sweep_when_due(&self) {
@@ -91,6 +93,11 @@ impl Worker {
                     }
                     _ => None,
                 });
+
+                let is_recorded = losses.unrepaired.is_empty() && self.guard.due_pass().is_none();
+                if is_recorded || result.is_err() {
+                    self.guard.end_recording();
+                }
 
                 if let Err(error) = result {
                     tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");

@@ -78,7 +78,8 @@ impl Worker {
             return Ok(());
         }
 
-        let entries = losses.nodes.iter().map(|(id, node)| (*id, Entry::of_node(node)));
+        let repaired = losses.nodes.iter().filter(|(id, _)| !losses.unrepaired.contains(id));
+        let entries = repaired.map(|(id, node)| (*id, Entry::of_node(node)));
         let new: Vec<_> = entries.filter(|(id, entry)| saved.get(id) != Some(entry)).collect();
 
         let writes = new.iter().map(|&(id, entry)| async move {

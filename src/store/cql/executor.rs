@@ -5,8 +5,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use scylla::client::session::Session;
+use scylla::cluster::Node;
 use scylla::errors::{ExecutionError, RequestAttemptError};
 use scylla::frame::response::result::TableSpec;
+use scylla::policies::load_balancing::{
+    LoadBalancingPolicy, NodeIdentifier, SingleTargetLoadBalancingPolicy,
+};
 use scylla::response::query_result::{QueryResult, QueryRowsResult};
 use scylla::routing::Token;
 use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
@@ -32,6 +36,28 @@ use crate::values::SequenceName;
 
 /// Type-erased bind values.
 pub(super) type Values<'a> = &'a (dyn SerializeRow + Sync);
+
+/// One statement with its values.
+struct Request<'a> {
+    action: Action,
+    /// The partition key used for routing, if there is one.
+    key: Option<&'a SequenceName>,
+    values: Values<'a>,
+    timestamp: Option<i64>,
+    coordinator: Option<&'a Arc<Node>>,
+}
+
+struct Failure {
+    error: StoreError,
+    /// Whether the coordinator regards too few replicas as alive.
+    is_unavailable: bool,
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self { error, is_unavailable: false }
+    }
+}
 
 /// A driver session with its prepared statements and node health.
 pub(super) struct Executor {
@@ -129,6 +155,34 @@ impl Executor {
         timestamp: Option<i64>,
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
+        let request = Request { action, key, values, timestamp, coordinator: None };
+        self.execute(request, deadline).await.map_err(|failure| failure.error)
+    }
+
+    /// Sends a read through `coordinator`, or through any node. Returns `None` if that regards too
+    /// few replicas as alive.
+    pub(super) async fn read_if_available<T: OwnedRow>(
+        self: &Arc<Self>,
+        action: Action,
+        coordinator: Option<&Arc<Node>>,
+        values: impl SerializeRow + Sync,
+        deadline: Instant,
+    ) -> Result<Option<Vec<T>>, StoreError> {
+        let request = Request { action, key: None, values: &values, timestamp: None, coordinator };
+        match Box::pin(self.execute(request, deadline)).await {
+            Ok(response) => rows_of(action, response).map(Some),
+            Err(Failure { is_unavailable: true, .. }) => Ok(None),
+            Err(Failure { error, .. }) => Err(error),
+        }
+    }
+
+    async fn execute(
+        self: &Arc<Self>,
+        request: Request<'_>,
+        deadline: Instant,
+    ) -> Result<QueryResult, Failure> {
+        let Request { action, key, values, timestamp, coordinator } = request;
+
         // Test whether the session's runtime still runs tasks, so that a failure can name that
         // cause.
         self.liveness.probe();
@@ -145,21 +199,30 @@ impl Executor {
         let needs_all = action.consistency() == Consistency::All;
         let suspects = if needs_all { &self.suspects_at_all } else { &self.suspects };
         let route = Route::new(suspects.clone(), partition);
+        let policy: Arc<dyn LoadBalancingPolicy> = match coordinator {
+            Some(node) => {
+                SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None)
+            }
+            None => route.clone(),
+        };
 
         let response = if let Some(mut statement) = prepared {
             statement.set_timestamp(timestamp);
             statement.set_request_timeout(Some(timeout));
-            statement.set_load_balancing_policy(Some(route.clone()));
+            statement.set_load_balancing_policy(Some(policy));
             self.session.execute_unpaged(&statement, values).await
         } else {
             let mut statement = action.statement(&self.tables);
             statement.set_timestamp(timestamp);
             statement.set_request_timeout(Some(timeout));
-            statement.set_load_balancing_policy(Some(route.clone()));
+            statement.set_load_balancing_policy(Some(policy));
             self.session.query_unpaged(statement, values).await
         };
 
-        response.map_err(|error| self.handle_failure(action, &error, &route, timeout))
+        response.map_err(|error| Failure {
+            is_unavailable: failure::is_unavailable(&error),
+            error: self.handle_failure(action, &error, &route, timeout),
+        })
     }
 
     /// Sends a statement with its `values` written as literals. `key` is its partition key.
@@ -273,8 +336,8 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
     }
     error.with_hint(match action {
         Action::ConfirmNoRow | Action::ConfirmNoCreation => {
-            "creating a sequence requires a response from every replica; retry when all nodes are \
-             up"
+            "creating a sequence requires a response from every replica that the cluster regards \
+             as up; retry later"
         }
         _ => {
             "the replicas that respond lack writes that another may have; retry when all nodes are \

@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::CqlStore;
 use super::schema::query::Query;
 use super::sync_period::{self, Periods};
+use super::topology::Coordinator;
 use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
@@ -43,6 +44,12 @@ impl CqlStore {
             requests.push(read_node(query, product, previous));
         }
         let responses = join_all(requests).await;
+
+        let coordinators = topology.targets().zip(&responses).filter_map(|(node, response)| {
+            let (id, ..) = response.as_ref().ok()?;
+            Some((*id, Coordinator { executor: executor.clone(), node: node.clone() }))
+        });
+        *lock(&self.discovery.coordinators) = coordinators.collect();
 
         let mut nodes = topology.holders.clone();
         let mut denied = Vec::new();

@@ -4,16 +4,25 @@
 //! lease's renewal, that leaves a *partial* row which cannot be decoded, and this file deals with
 //! it. After a reservation, the row looks like an adopted one, which `protocol/partial.rs` handles.
 
+use std::sync::Arc;
+
+use scylla::cluster::Node;
 use scylla::value::CqlValue;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::rows::{Creation, CreationFromAll, Lease, OwnedRow};
+use super::executor::Executor;
+use super::rows::{Counter, Creation, CreationFromAll, Lease, OwnedRow};
 use super::schema::check::read_meta;
 use super::statements::Action;
 use super::{CqlStore, list};
-use crate::store::{DurableWatermark, Replicas, Row, StoreError, StoreFuture, Swapped};
-use crate::values::SequenceName;
+use crate::runtime::lock;
+use crate::store::watermark::OWN_SCOPE;
+use crate::store::{
+    DurableWatermark, Level, Partition, ReplicaRead, Replicas, Reply, Row, StoreError,
+    StoreErrorKind, StoreFuture, Swapped,
+};
+use crate::values::{LamportTimestamp, SequenceName};
 
 impl CqlStore {
     /// Like [`select_row`](Self::select_row), but a serial read of a partial row is repeated after
@@ -75,6 +84,24 @@ impl Replicas for CqlStore {
         })
     }
 
+    fn read_replicas<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Reply> {
+        Box::pin(async move {
+            let Some(id) = read.coordinator else {
+                return read_partition(&self.executor, None, name, read, deadline).await;
+            };
+            let Some(via) = lock(&self.discovery.coordinators).get(&id).cloned() else {
+                let message = format!("the node {id} has not responded to the latest poll");
+                return Err(StoreError::new(StoreErrorKind::NotApplied, message));
+            };
+            read_partition(&via.executor, Some(&via.node), name, read, deadline).await
+        })
+    }
+
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -100,5 +127,52 @@ impl Replicas for CqlStore {
             read_meta(&self.executor, Action::ReadFormatAll, deadline).await?;
             list::list::<CreationFromAll>(&self.executor, None, u32::MAX, deadline).await
         })
+    }
+}
+
+async fn read_partition(
+    executor: &Arc<Executor>,
+    node: Option<&Arc<Node>>,
+    name: &SequenceName,
+    read: ReplicaRead,
+    deadline: Instant,
+) -> Result<Reply, StoreError> {
+    let choose = |quorum, all| if read.level == Level::All { all } else { quorum };
+    let key = (name.as_str(),);
+
+    match read.partition {
+        Partition::Row => {
+            let action = choose(Action::ReadQuorum, Action::ReadAll);
+            let rows = executor.read_if_available(action, node, key, deadline).await?;
+            Ok(reply(rows.as_deref(), Counter::timestamp))
+        }
+        Partition::Creation => {
+            let action = choose(Action::ReadCreationQuorum, Action::ReadCreationAll);
+            let rows = executor.read_if_available(action, node, key, deadline).await?;
+            Ok(reply(rows.as_deref(), |_: &Creation| None))
+        }
+        Partition::Watermarks => {
+            let action = choose(Action::ReadWatermark, Action::ReadWatermarkAll);
+            let mut found = Reply::Absent;
+            let mut previous_lineage = String::new();
+
+            // As in `read_lineages`, each request returns the furthest watermark of one lineage.
+            loop {
+                let values = (OWN_SCOPE, name.as_str(), &previous_lineage);
+                let rows = executor.read_if_available(action, node, values, deadline).await?;
+                let Some(mut rows) = rows else { return Ok(Reply::Unavailable) };
+                let Some::<(String, String)>((lineage, _)) = rows.pop() else { return Ok(found) };
+                found = Reply::Found(None);
+                previous_lineage = lineage;
+            }
+        }
+    }
+}
+
+fn reply<T>(rows: Option<&[T]>, timestamp: fn(&T) -> Option<LamportTimestamp>) -> Reply {
+    match rows {
+        None => Reply::Unavailable,
+        Some([]) => Reply::Absent,
+        Some([row, ..]) => Reply::Found(timestamp(row)),
     }
 }

@@ -5,10 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
-use lamport_seq::__private::store::{Nodes, ProtectionNote, Replicas, Ring};
+use lamport_seq::__private::store::{
+    Level, Nodes, Partition, ProtectionNote, ReplicaRead, Replicas, Reply, Ring,
+};
 use lamport_seq::store::{
     Change, DurableWatermark, Listed, Notices, Row, Store, StoreError, StoreErrorKind, StoreFuture,
-    StoreIdentity, Swapped, WatermarkStore,
+    StoreIdentity, Swapped, Upkeep, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{LamportTimestamp, SequenceName};
@@ -16,7 +18,7 @@ use test_support::{Interceptor, StoreResult};
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
-use super::placement::{Level, Participants, partition};
+use super::placement::{Participants, key_of, partition};
 
 /// The start of the scope in which clients record the ring.
 pub(super) const RING_RECORD: &str = "journal/ring";
@@ -37,6 +39,19 @@ pub(super) struct Tables {
     pub(super) note: Option<Cell<String>>,
 }
 
+impl Tables {
+    /// Copies the rows and the watermarks that only `other` has.
+    pub(super) fn add_missing(&mut self, other: &Self) {
+        fn add<K: Clone + Ord, V: Clone>(to: &mut BTreeMap<K, V>, from: &BTreeMap<K, V>) {
+            *to = from.clone().into_iter().chain(std::mem::take(to)).collect();
+        }
+        add(&mut self.timestamps, &other.timestamps);
+        add(&mut self.definitions, &other.definitions);
+        add(&mut self.creations, &other.creations);
+        add(&mut self.watermarks, &other.watermarks);
+    }
+}
+
 /// How far `lseq init` has got in creating the tables.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 pub(super) enum Schema {
@@ -52,6 +67,14 @@ pub(super) struct State {
     pub(super) started: Vec<Option<i64>>,
     /// The nodes that serve as replicas, but do not respond to clients.
     pub(super) unseen: BTreeSet<usize>,
+    /// The nodes that answer no reads, although the cluster regards them as up.
+    pub(super) frozen: BTreeSet<usize>,
+    /// The nodes that have left the cluster.
+    pub(super) removed: BTreeSet<usize>,
+    /// The running node that each of these coordinators wrongly regards as down.
+    pub(super) regarded_as_down: BTreeMap<usize, usize>,
+    /// Makes any coordinator that a client has not chosen regard some replica as down.
+    pub(super) fails_at_all: bool,
     /// If unset, every node holds all rows.
     pub(super) ring: Option<Arc<Ring>>,
     pub(super) replicas: usize,
@@ -59,6 +82,11 @@ pub(super) struct State {
     pub(super) slowest: Option<usize>,
     /// Makes the next reservation reach only the slowest node.
     pub(super) loses_next_swap: bool,
+    /// Delays the next reservation on its way to the replicas.
+    pub(super) swap_delay: Option<Duration>,
+    /// An old proposal that Paxos completes again before the next reservation.
+    pub(super) replay: Option<LamportTimestamp>,
+    pub(super) conflicts: u32,
     pub(super) instance: Uuid,
     pub(super) host_ids: Vec<Uuid>,
     /// If unset, new clients keep all evidence in the first section of their host.
@@ -163,6 +191,13 @@ impl Cluster {
             tables: vec![Tables::default(); count],
             started: vec![Some(1); count],
             unseen: BTreeSet::new(),
+            frozen: BTreeSet::new(),
+            removed: BTreeSet::new(),
+            regarded_as_down: BTreeMap::new(),
+            fails_at_all: false,
+            swap_delay: None,
+            replay: None,
+            conflicts: 0,
             ring: None,
             replicas: count,
             slowest: None,
@@ -181,16 +216,6 @@ impl Cluster {
             state: Arc::new(Mutex::new(state)),
             notices: MemoryStore::new(),
             epoch: Instant::now(),
-        }
-    }
-
-    /// Copies the latest state of each row to all of its running replicas.
-    pub(super) fn repair(&self) {
-        let tables = self.state().tables.clone();
-        for name in tables.iter().flat_map(|tables| tables.timestamps.keys()) {
-            let state = self.state();
-            let nodes = state.holders(name);
-            Request { state, nodes, writers: Vec::new() }.row(name);
         }
     }
 
@@ -220,22 +245,66 @@ impl Cluster {
         key: Option<&SequenceName>,
         deadline: Instant,
     ) -> StoreResult<Request<'_>> {
-        let round_trip = self.state().round_trip;
-        if timeout_at(deadline, sleep(round_trip)).await.is_err() {
-            return Err(StoreError::new(StoreErrorKind::Unknown, "no response"));
-        }
-
-        self.require(Schema::HasRows)?;
-        let mut state = self.state();
-        state.reads_from_all += u32::from(level == Level::All);
-
-        let Some(Participants { readers, writers }) = state.participants(level, key) else {
+        self.travel(deadline).await?;
+        let participants = self.state().participants(level, key);
+        let Some(Participants { readers, writers }) = participants else {
             return Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down"));
         };
-        Ok(Request { state, nodes: readers, writers })
+        self.await_frozen(level, &readers, deadline).await?;
+        Ok(Request { state: self.state(), nodes: readers, writers })
+    }
+
+    /// Like [`request`](Self::request), but returns `None` if too few replicas count as alive.
+    async fn request_through(
+        &self,
+        read: ReplicaRead,
+        key: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Option<Request<'_>>> {
+        self.travel(deadline).await?;
+        let readers = {
+            let state = self.state();
+            match state.host_ids.iter().position(|id| Some(*id) == read.coordinator) {
+                Some(node) if state.started[node].is_none() || state.unseen.contains(&node) => {
+                    return Err(StoreError::new(StoreErrorKind::NotApplied, "no connection"));
+                }
+                Some(node) => state.readers_through(node, read.level, key),
+                None => state.participants(read.level, Some(key)).map(|it| it.readers),
+            }
+        };
+
+        let Some(nodes) = readers else { return Ok(None) };
+        self.await_frozen(read.level, &nodes, deadline).await?;
+        Ok(Some(Request { state: self.state(), nodes, writers: Vec::new() }))
+    }
+
+    async fn travel(&self, deadline: Instant) -> StoreResult<()> {
+        let round_trip = self.state().round_trip;
+        timeout_at(deadline, sleep(round_trip)).await.map_err(|_| no_response())?;
+        self.require(Schema::HasRows)
+    }
+
+    /// Times out if a read at `ALL` needs a frozen node. A quorum speculates on another replica.
+    async fn await_frozen(
+        &self,
+        level: Level,
+        readers: &[usize],
+        deadline: Instant,
+    ) -> StoreResult<()> {
+        self.state().reads_from_all += u32::from(level == Level::All);
+        if level == Level::All && readers.iter().any(|node| self.state().frozen.contains(node)) {
+            drop(timeout_at(deadline, sleep(READ_TIMEOUT)).await);
+            return Err(no_response());
+        }
+        Ok(())
     }
 }
 
+fn no_response() -> StoreError {
+    StoreError::new(StoreErrorKind::Unknown, "no response")
+}
+
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 const CONFLICT: Swapped = Swapped::NotApplied { found: None };
 
 impl Interceptor for Cluster {
@@ -341,8 +410,18 @@ impl Interceptor for Cluster {
         change: Change,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
+        let delay = self.state().swap_delay.take();
+        if let Some(delay) = delay {
+            sleep(delay).await;
+        }
+
         let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
+        if let Some(proposal) = request.state.replay.take() {
+            request.state.clock += 1;
+            request.write(|tables| &mut tables.timestamps, name, proposal);
+        }
         let Some(old) = request.row(name).filter(|row| row.admits(change, expected)) else {
+            request.state.conflicts += 1;
             return Ok(CONFLICT);
         };
         if std::mem::take(&mut request.state.loses_next_swap) {
@@ -414,6 +493,29 @@ impl Replicas for Cluster {
         })
     }
 
+    fn read_replicas<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Reply> {
+        Box::pin(async move {
+            let key = key_of(read.partition, name);
+            let Some(mut request) = self.request_through(read, &key, deadline).await? else {
+                return Ok(Reply::Unavailable);
+            };
+
+            let found = match read.partition {
+                Partition::Row => request.row(name).map(|row| Some(row.timestamp)),
+                Partition::Creation => request.creation(name).map(|_| None),
+                Partition::Watermarks => {
+                    request.watermarks("", name, Vec::new()).pop().map(|_| None)
+                }
+            };
+            Ok(found.map_or(Reply::Absent, Reply::Found))
+        })
+    }
+
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -455,6 +557,10 @@ impl Replicas for Cluster {
 impl WatermarkStore for Cluster {
     fn watermark_location(&self) -> String {
         "cluster".to_owned()
+    }
+
+    fn upkeep(&self) -> Upkeep {
+        Upkeep::Coalesced
     }
 
     fn read_watermarks<'a>(

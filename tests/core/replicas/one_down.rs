@@ -72,8 +72,8 @@ async fn s37_a_sequence_that_waits_for_a_replica_does_not_keep_a_server_from_sta
 
         let catalog = Catalog::new(&cluster.connect());
         creation.create_each(&catalog, &[name("orders")], &Err).await.unwrap();
-        let new = creation.create_each(&catalog, &[name("new")], &Err).await;
-        assert_matches!(new, Err(Error::Unavailable { .. }));
+        creation.create_each(&catalog, &[name("new")], &Err).await.unwrap();
+        assert_eq!(cluster.alloc("new").await.unwrap(), 1);
 
         cluster.start_nodes().await;
         assert_eq!(cluster.alloc("orders").await.unwrap(), 2);
@@ -81,17 +81,13 @@ async fn s37_a_sequence_that_waits_for_a_replica_does_not_keep_a_server_from_sta
 }
 
 #[tokio::test(start_paused = true)]
-async fn s38_a_follower_waits_for_a_dead_node_before_it_reads_from_all_replicas() {
+async fn s38_a_dead_node_gets_its_pass_when_it_returns() {
     let cluster = Cluster::start().await;
     let _server = cluster.serve("orders").await;
     cluster.stop_node(0);
     cluster.state().tables[0] = Tables::default();
     cluster.state().started[1] = Some(cluster.now());
     sleep(2 * MINUTE).await;
-
-    cluster.state().reads_from_all = 0;
-    sleep(5 * MINUTE).await;
-    assert_matches!(cluster.state().reads_from_all, 1..=5);
 
     cluster.state().slowest = Some(0);
     cluster.start_nodes().await;

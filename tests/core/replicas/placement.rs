@@ -3,17 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::store::{NodeStatus, Nodes, Silence};
+use lamport_seq::__private::store::{Level, NodeStatus, Nodes, Partition, Silence};
 use lamport_seq::SequenceName;
 
 use super::cluster::State;
-
-/// How many replicas a request needs.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Level {
-    Quorum,
-    All,
-}
 
 /// The nodes that take part in a request.
 pub(super) struct Participants {
@@ -29,10 +22,18 @@ pub(super) fn partition(scope: &str, name: &SequenceName) -> SequenceName {
     hash.to_string().parse().unwrap()
 }
 
+/// Returns a name whose replicas hold a partition of the sequence `name`.
+pub(super) fn key_of(partition: Partition, name: &SequenceName) -> SequenceName {
+    match partition {
+        Partition::Row | Partition::Creation => name.clone(),
+        Partition::Watermarks => self::partition("", name),
+    }
+}
+
 impl State {
     /// Returns the nodes that hold a partition.
     pub(super) fn holders(&self, key: &SequenceName) -> Vec<usize> {
-        let replicas = self.ring.as_ref().map(|ring| ring.replicas_of(key));
+        let replicas = self.ring.as_ref().map(|ring| ring.replicas_of(Partition::Row, key));
         let holds =
             |node: &usize| replicas.as_ref().is_none_or(|it| it.contains(&self.host_ids[*node]));
         (0..self.started.len()).filter(holds).collect()
@@ -52,6 +53,10 @@ impl State {
             return None;
         }
 
+        if level == Level::All && self.fails_at_all {
+            return None;
+        }
+
         let mut writers = up.clone();
         if level == Level::Quorum && up.len() == self.replicas {
             writers.retain(|node| Some(*node) != self.slowest);
@@ -65,6 +70,24 @@ impl State {
             readers.truncate(required);
         }
         Some(Participants { readers, writers })
+    }
+
+    /// Returns the replicas that a coordinator reads, or `None` if it regards too few as alive.
+    pub(super) fn readers_through(
+        &self,
+        coordinator: usize,
+        level: Level,
+        key: &SequenceName,
+    ) -> Option<Vec<usize>> {
+        let required = if level == Level::All { self.replicas } else { self.replicas / 2 + 1 };
+        let mut alive = self.holders(key);
+        alive.retain(|node| {
+            self.started[*node].is_some() && self.regarded_as_down.get(&coordinator) != Some(node)
+        });
+
+        // Given a choice, a coordinator need not read its own replica.
+        alive.sort_by_key(|node| (self.frozen.contains(node), *node == coordinator));
+        alive.get(..required).map(<[_]>::to_vec)
     }
 
     /// Returns the smallest number of running replicas that any row has.
@@ -83,7 +106,7 @@ impl State {
             let started = self.started[node].filter(|_| !self.unseen.contains(&node))?;
             Some(NodeStatus::new(started, now, NodeStatus::DEFAULT_SYNC_PERIOD))
         };
-        let nodes = 0..self.started.len();
+        let nodes = (0..self.started.len()).filter(|node| !self.removed.contains(node));
         let all = nodes.clone().map(|node| (self.host_ids[node], status(node))).collect();
         let silent = nodes.filter(|node| status(*node).is_none());
 

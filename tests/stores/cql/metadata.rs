@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::store::{ClusterBackend as _, Nodes, Silence};
-use lamport_seq::store::Store;
+use lamport_seq::__private::store::{ClusterBackend as _, Nodes, Partition, Silence};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::cql::scylla::statement::Consistency;
+use lamport_seq::store::{Store, StoreErrorKind};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, MockNode, Running, collection, host_id};
 
@@ -168,7 +168,10 @@ async fn a_poll_of_a_large_ring_costs_one_request_for_each_node() {
     let first = poll(&store, &Nodes::default()).await;
     // The mock's tokens are so small that nearly every row lies in the first range.
     let ring = first.ring.as_ref().unwrap();
-    assert_eq!(ring.replicas_of(&"orders".parse().unwrap()), (0..3).map(host_id).collect());
+    assert_eq!(
+        ring.replicas_of(Partition::Row, &"orders".parse().unwrap()),
+        (0..3).map(host_id).collect()
+    );
 
     let before = running.requests("").len();
     let second = poll(&store, &first).await;
@@ -292,7 +295,7 @@ async fn s25_an_unknown_sync_period_is_refused_with_both_remedies() {
         let nodes = poll(&running.connect().await.unwrap(), &Nodes::default()).await;
 
         let refusal = nodes.refusal.unwrap();
-        assert!(!refusal.is_transient(), "{refusal:?}");
+        assert_eq!(refusal.kind(), StoreErrorKind::Refused);
         assert_contains!(refusal.hint().unwrap(), "GRANT SELECT ON system_views.settings", "init`");
     }
 }

@@ -122,7 +122,7 @@ fn the_ring_must_be_read_again_while_two_nodes_remain_silent() {
 
 #[test]
 fn a_ring_that_changes_back_can_hide_a_crash() {
-    let setup = ring::setup::Setup { ring_changes: 2, ..changing_ring() };
+    let setup = ring::setup::Setup { replicas: 2, ring_changes: 2, ..changing_ring() };
     assert!(!setup.exhaust(None).violations.is_empty());
 }
 
@@ -223,7 +223,6 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "burned-by-stop",
             "key-recovered-early",
             "key-name-reused",
-            "missed-write",
             "both-databases-lose",
             "reservation-spans-losses",
             "declaration-reverted"

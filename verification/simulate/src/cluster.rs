@@ -125,6 +125,10 @@ impl NodeView for Cluster {
     fn view(&self, is_reachable: bool) -> Nodes {
         self.poll([!is_reachable; NODES])
     }
+
+    fn are_all_serving(&self) -> bool {
+        self.state().started.iter().all(Option::is_some)
+    }
 }
 
 /// One client's network routes. Its requests succeed through any node, but it cannot poll the nodes
@@ -149,6 +153,10 @@ impl Routes {
 impl NodeView for Routes {
     fn view(&self, is_reachable: bool) -> Nodes {
         self.cluster.poll(lock(&self.blocked).map(|is_blocked| is_blocked || !is_reachable))
+    }
+
+    fn are_all_serving(&self) -> bool {
+        self.cluster.are_all_serving()
     }
 }
 

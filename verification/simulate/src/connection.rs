@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use lamport_seq::__private::store::{ClusterBackend, Nodes, WaitingList};
+use lamport_seq::__private::store::{ClusterBackend, Nodes, Replicas, WaitingList};
 use lamport_seq::__private::{BoxFuture, lock};
 use lamport_seq::store::{
     Change, Cluster, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
@@ -63,6 +63,9 @@ impl ConnectionOptions {
 pub trait NodeView: Debug + Send + Sync {
     /// Returns what the nodes report to a client, or to one that is cut off from them.
     fn view(&self, is_reachable: bool) -> Nodes;
+
+    /// Returns whether every node serves as a replica, even if it does not respond to clients.
+    fn are_all_serving(&self) -> bool;
 }
 
 impl SimulatedConnection {
@@ -96,6 +99,10 @@ impl SimulatedConnection {
     /// Exposes the store's durable watermarks to handles that are created afterward.
     pub(super) fn enable_watermarks(&self, upkeep: Upkeep) {
         self.state().options.upkeep = Some(upkeep);
+    }
+
+    pub(super) fn are_all_serving(&self) -> bool {
+        self.state().options.cluster.as_ref().is_none_or(|cluster| cluster.are_all_serving())
     }
 
     /// Sends a request at most once and waits for the response.
@@ -185,6 +192,10 @@ impl ClusterBackend for SimulatedConnection {
             self.wait_until_running().await;
             nodes
         }))
+    }
+
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        self.state().options.cluster.is_some().then_some(self)
     }
 
     fn waiting_list(&self) -> Option<&dyn WaitingList> {

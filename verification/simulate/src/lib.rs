@@ -24,6 +24,7 @@ pub mod leases;
 mod location;
 mod notices;
 mod operator;
+mod replicas;
 mod rng;
 pub mod rollbacks;
 pub mod sequences;

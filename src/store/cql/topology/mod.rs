@@ -14,7 +14,7 @@ mod members;
 mod placement;
 mod silence;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -68,17 +68,31 @@ impl Topology {
     }
 }
 
+/// A node, and the session through which it has responded to a poll.
+#[derive(Clone)]
+pub(super) struct Coordinator {
+    pub(super) executor: Arc<Executor>,
+    pub(super) node: Arc<Node>,
+}
+
 /// Reads the topology of one store, and keeps it until it may have changed.
 pub(super) struct Discovery {
     main: Arc<Executor>,
     /// A session only for watching the nodes, if the main one reaches just its contact points.
     auxiliary: OnceLock<Arc<Executor>>,
     latest: Mutex<Option<Arc<Topology>>>,
+    /// The nodes of the latest poll by their own host IDs, which the driver may not know.
+    pub(super) coordinators: Mutex<BTreeMap<Uuid, Coordinator>>,
 }
 
 impl Discovery {
     pub(super) fn new(main: Arc<Executor>) -> Arc<Self> {
-        Arc::new(Self { main, auxiliary: OnceLock::new(), latest: Mutex::default() })
+        Arc::new(Self {
+            main,
+            auxiliary: OnceLock::new(),
+            latest: Mutex::default(),
+            coordinators: Mutex::default(),
+        })
     }
 
     /// Makes a new session read its metadata again, if a failed request has left that incomplete.

@@ -9,7 +9,8 @@ use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use super::is_placeholder;
 use super::members::Members;
 use crate::store::cql::tables::Tables;
-use crate::store::{Nodes, Ring, Token};
+use crate::store::watermark::OWN_SCOPE;
+use crate::store::{Nodes, Partition, Ring, Token};
 use crate::values::SequenceName;
 
 /// Returns the nodes that can hold a row, without their statuses. Unless `members` confirms the
@@ -51,7 +52,21 @@ fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Optio
     Some(Nodes { replicas, ring, ..Nodes::silent(ranges.into_values().flatten()) })
 }
 
-/// The name is the partition key of both a sequence's row and its creation record.
-fn token_of(name: &SequenceName) -> Token {
-    Murmur3Partitioner.hash_one(name.as_str().as_bytes()).value()
+fn token_of(partition: Partition, name: &SequenceName) -> Token {
+    let key = match partition {
+        Partition::Row | Partition::Creation => name.as_str().into(),
+        Partition::Watermarks => composite_key(&[OWN_SCOPE, name.as_str()]),
+    };
+    Murmur3Partitioner.hash_one(&key).value()
+}
+
+/// Encodes a partition key of several columns. Each has its length before it, and a zero after it.
+fn composite_key(columns: &[&str]) -> Vec<u8> {
+    let mut key = Vec::new();
+    for column in columns {
+        key.extend(u16::try_from(column.len()).unwrap_or(u16::MAX).to_be_bytes());
+        key.extend(column.bytes());
+        key.push(0);
+    }
+    key
 }

@@ -2,11 +2,12 @@
 
 mod rules;
 mod simulation;
+mod suspects;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use lamport_seq::__private::store::Ring;
+use lamport_seq::__private::store::{Partition, Ring};
 use uuid::Uuid;
 
 use super::*;
@@ -15,7 +16,8 @@ use super::*;
 const SKIP: i64 = 1_000_000;
 
 /// Spreads the names evenly over the ring.
-fn token_of(name: &SequenceName) -> i64 {
+fn token_of(partition: Partition, name: &SequenceName) -> i64 {
+    let name = placement::key_of(partition, name);
     let mix = |seed, byte| fastrand::Rng::with_seed(seed ^ u64::from(byte)).u64(..);
     name.as_str().bytes().fold(0, mix).cast_signed()
 }
@@ -70,6 +72,17 @@ impl Large {
         self.sync();
     }
 
+    /// Removes a node, whose data goes to the nodes that take its place.
+    fn decommission(&self, node: usize) {
+        self.order.lock().unwrap().retain(|other| *other != node);
+        self.cluster.state().removed.insert(node);
+        self.place_rows();
+
+        let leaving = self.cluster.snapshot(node);
+        self.cluster.damage_all(|tables| tables.add_missing(&leaving));
+        self.sync();
+    }
+
     /// Creates a sequence whose replicas are `first` and the nodes after it.
     async fn create_on(&self, first: usize, definition: Definition) -> String {
         let text = {
@@ -79,7 +92,11 @@ impl Large {
             let ring = state.ring.as_ref().unwrap();
             let is_free = |text: &str| !state.tables[first].creations.contains_key(&name(text));
             let mut texts = (0..1000).map(|number| format!("s{number}"));
-            texts.find(|text| ring.replicas_of(&name(text)) == holders && is_free(text)).unwrap()
+            texts
+                .find(|text| {
+                    ring.replicas_of(Partition::Row, &name(text)) == holders && is_free(text)
+                })
+                .unwrap()
         };
 
         Catalog::new(&self.cluster.connect()).create(text.as_str(), definition).await.unwrap();
@@ -153,6 +170,22 @@ impl Large {
             sequences.push(client.sequence(*text).block_size(1).prefetch(false).await.unwrap());
         }
         (client, sequences)
+    }
+
+    /// Returns how often the sequence has skipped, according to a new command.
+    async fn skips(&self, text: &str) -> i64 {
+        self.alloc(text).await.unwrap() / SKIP
+    }
+
+    /// Returns whether the journal shows that all sequences have dealt with the start of `node`.
+    fn has_recorded(&self, node: usize) -> bool {
+        let state = self.cluster.state();
+        let id = state.host_ids[node].to_string();
+        let started = state.started[node].unwrap();
+        let entries = state.tables.iter().flat_map(|tables| &tables.watermarks);
+        entries
+            .filter(|((_, name), _)| name.as_str() == id)
+            .any(|(_, entry)| entry[0].row.timestamp.value / 2 == started)
     }
 }
 

@@ -16,22 +16,6 @@ impl Large {
         assert_eq!(self.alloc(&text).await.unwrap(), 1);
         text
     }
-
-    /// Returns how often the sequence has skipped, according to a new command.
-    async fn skips(&self, text: &str) -> i64 {
-        self.alloc(text).await.unwrap() / SKIP
-    }
-
-    /// Returns whether the journal shows that all sequences have dealt with the start of `node`.
-    fn has_recorded(&self, node: usize) -> bool {
-        let state = self.cluster.state();
-        let id = state.host_ids[node].to_string();
-        let started = state.started[node].unwrap();
-        let entries = state.tables.iter().flat_map(|tables| &tables.watermarks);
-        entries
-            .filter(|((_, name), _)| name.as_str() == id)
-            .any(|(_, entry)| entry[0].row.timestamp.value / 2 == started)
-    }
 }
 
 #[tokio::test(start_paused = true)]

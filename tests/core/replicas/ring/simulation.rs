@@ -8,7 +8,7 @@ use futures::future::join_all;
 use super::*;
 
 /// The numbers of nodes and replicas, and how many replicas of a row are a possible loss.
-const LAYOUTS: [(usize, usize, usize); 4] = [(6, 3, 2), (7, 4, 2), (7, 5, 2), (8, 6, 3)];
+const LAYOUTS: [(usize, usize, usize); 5] = [(3, 3, 2), (6, 3, 2), (7, 4, 2), (7, 5, 2), (8, 6, 3)];
 const INCIDENTS: usize = 4;
 
 struct Run {
@@ -57,15 +57,15 @@ impl Run {
     async fn inject_crash(&self, rng: &mut fastrand::Rng) -> Vec<usize> {
         let large = &self.large;
         let nodes = large.cluster.state().started.len();
-        let count = rng.usize(1..=self.limit + 1);
+        let count = if rng.bool() { 1 } else { rng.usize(1..=self.limit + 1) };
         let crashed = rng.choose_multiple(0..nodes, count);
 
-        // With four or more replicas, one that keeps running may also miss the latest writes.
-        if large.replicas > 3 && rng.bool() {
+        // A node that keeps running may also miss the latest writes, and later ones another node.
+        if rng.bool() {
             large.cluster.state().slowest = Some(rng.usize(..nodes));
         }
         sleep(Duration::from_millis(rng.u64(..8_000))).await;
-        large.cluster.state().slowest = None;
+        large.cluster.state().slowest = Some(rng.usize(..nodes));
         large.lose_power(&crashed);
 
         sleep(Duration::from_secs(rng.choice([0, 0, 30]).unwrap())).await;
@@ -89,7 +89,10 @@ impl Run {
                 down_together.extend(crashed.iter().map(|node| state.host_ids[*node]));
                 let placement = state.ring.as_ref().unwrap();
                 affected.extend(self.names.iter().filter(|text| {
-                    placement.replicas_of(&name(text)).intersection(&down_together).count()
+                    placement
+                        .replicas_of(Partition::Row, &name(text))
+                        .intersection(&down_together)
+                        .count()
                         >= self.limit
                 }));
             }
@@ -99,19 +102,11 @@ impl Run {
                 sleep(MINUTE).await;
                 down_together.clear();
             }
-            self.large.repair();
+            self.large.cluster.state().slowest = None;
         }
 
         self.is_healed.store(true, Ordering::Relaxed);
         affected
-    }
-}
-
-impl Large {
-    /// Gives each replica the writes that it has missed, as the operator must after a crash.
-    fn repair(&self) {
-        self.cluster.repair();
-        self.sync();
     }
 }
 
@@ -166,11 +161,11 @@ fn simulate_all(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn s24_no_crash_repeats_an_id_or_moves_another_row() {
-    simulate_all(0..3);
+    simulate_all(0..4);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s24_further_seeds_find_no_violation() {
-    simulate_all(3..48);
+    simulate_all(4..60);
 }

@@ -1,15 +1,12 @@
-//! Counterexamples for S24.
+//! Counterexamples for S24, S38 and S42.
 
 use super::property::UNIQUE;
 use super::setup::{Flaw, Setup};
 use crate::checker::suite::{Case, Outcome, Section};
 
-pub(super) const SECTIONS: [Section<Setup>; 2] = [
-    ("Replicas of a row: required rules", &REQUIRED),
-    ("Replicas of a row: known limitations", &LIMITATIONS),
-];
+pub(super) const SECTIONS: [Section<Setup>; 1] = [("Replicas of a row: required rules", &REQUIRED)];
 
-const REQUIRED: [Case<Setup>; 8] = [
+const REQUIRED: [Case<Setup>; 14] = [
     Case {
         name: "silent-nodes-trusted",
         rule: "S24",
@@ -55,7 +52,7 @@ const REQUIRED: [Case<Setup>; 8] = [
         rule: "S24",
         description: "a client relies on the ring without comparing it with the recorded one",
         rules: Some(Flaw::RingUnrecorded),
-        setup: Setup::replicas(3).ring_changes(1),
+        setup: Setup::replicas(2).ring_changes(1),
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -63,7 +60,7 @@ const REQUIRED: [Case<Setup>; 8] = [
         rule: "S24",
         description: "after a ring change, the store-wide rule does not apply to silent nodes",
         rules: Some(Flaw::FallbackIgnoresSilence),
-        setup: Setup::replicas(3).ring_changes(1),
+        setup: Setup::replicas(2).ring_changes(1),
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
@@ -74,13 +71,52 @@ const REQUIRED: [Case<Setup>; 8] = [
         setup: Setup::replicas(3).ring_changes(1),
         outcome: Outcome::Violates(UNIQUE),
     },
+    Case {
+        name: "restart-before-change",
+        rule: "S24",
+        description: "one restart is harmless even if the ring differs from the recorded one",
+        rules: Some(Flaw::RestartBeforeChangeIgnored),
+        setup: Setup::replicas(3).missed_writes().decommission(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "missed-write",
+        rule: "S42",
+        description: "a client reserves beside a suspect replica without hearing from the others",
+        rules: Some(Flaw::SuspectIgnored),
+        setup: Setup::replicas(3).missed_writes(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "one-coordinator",
+        rule: "S42",
+        description: "a client hears from the other replicas through only one coordinator",
+        rules: Some(Flaw::OneCoordinator),
+        setup: Setup::replicas(3).missed_writes(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "recorded-without-pass",
+        rule: "S38",
+        description: "a client records a start time without a pass",
+        rules: Some(Flaw::RecordedWithoutPass),
+        setup: Setup::replicas(3).missed_writes(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "pass-reads-quorum",
+        rule: "S38",
+        description: "a pass reads only a quorum",
+        rules: Some(Flaw::PassReadsQuorum),
+        setup: Setup::replicas(3).missed_writes(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "early-pass-beside-suspect",
+        rule: "S38",
+        description: "an early pass counts although another replica is suspect too",
+        rules: Some(Flaw::EarlyPassBesideSuspect),
+        setup: Setup::replicas(3).missed_writes(),
+        outcome: Outcome::Violates(UNIQUE),
+    },
 ];
-
-const LIMITATIONS: [Case<Setup>; 1] = [Case {
-    name: "missed-write",
-    rule: "S24",
-    description: "one of three replicas misses a write while it is running, and another crashes",
-    rules: None,
-    setup: Setup::replicas(3).missed_writes(),
-    outcome: Outcome::Violates(UNIQUE),
-}];

@@ -1,4 +1,4 @@
-//! The transitions of a client, which contain the rule (S24).
+//! The transitions of a client, which contain the rules (S24, S38, S42).
 
 use super::model::RingModel;
 use super::nodes::Nodes;
@@ -46,16 +46,23 @@ impl RingModel {
         match step {
             Step::Poll { hidden } => self.poll(state, &mut client, state.up - hidden, false),
             Step::PollAndConfirm => self.poll(state, &mut client, state.up, true),
-            Step::Write { missed } => write(state, &mut client, missed)?,
+            Step::Write { missed } => {
+                self.hear(state, &client)?;
+                write(state, &mut client, missed)?;
+            }
+            Step::Pass { readers } => self.pass(state, &mut client, readers)?,
+            Step::EarlyPass(node) => self.pass_early(state, &mut client, Nodes::only(node))?,
             Step::RecordStartTimes => {
                 if client.must_skip && !self.has(Flaw::StartTimesRecordedEarly) {
                     return None;
                 }
-                state.journal.starts.merge(&client.starts);
+                let open =
+                    if self.has(Flaw::RecordedWithoutPass) { Nodes::NONE } else { client.open };
+                state.journal.unrecorded = state.journal.unrecorded & (client.unseen | open);
             }
             Step::RecordRing => record_ring(state, &mut client)?,
             Step::Replace => {
-                client = Client { starts: state.journal.starts, ..Client::default() };
+                client = Client { unseen: state.journal.unrecorded, ..Client::default() };
             }
         }
         state.clients[index] = client;
@@ -64,28 +71,29 @@ impl RingModel {
 
     /// Processes a poll. If it `is_confirmed`, the cluster reports all silent nodes as down.
     fn poll(&self, state: &State, client: &mut Client, answers: Nodes, is_confirmed: bool) {
-        let silent = self.setup.cluster() - answers;
-        if self.reads_ring(client, silent) {
+        let silent = state.cluster - answers;
+        if self.reads_ring(state, client, silent) {
             client.ring = Some(state.replicas);
             client.trusts_ring =
                 state.journal.ring == client.ring || self.has(Flaw::RingUnrecorded);
+            client.has_other_ring = !client.trusts_ring && state.journal.ring.is_some();
         }
         client.silent = silent;
 
-        self.judge_starts(state, client, answers);
-        client.starts.learn(answers);
+        let are_starts_decided = self.judge_starts(state, client, is_confirmed);
 
         // A node that the cluster does not report as down may be serving again.
         client.presumed_down = client.presumed_down - state.up;
-        client.view = self.judge_silence(client, is_confirmed).then(View::default);
+        let is_watched = self.judge_silence(state, client, is_confirmed);
+        client.view = (is_watched && are_starts_decided).then(View::default);
     }
 
     /// Returns whether the client reads the ring and its record after a poll.
-    fn reads_ring(&self, client: &Client, silent: Nodes) -> bool {
-        let has_restart = !client.starts.unknown.is_subset(silent);
+    fn reads_ring(&self, state: &State, client: &Client, silent: Nodes) -> bool {
+        let has_restart = !client.unseen.is_subset(silent);
         let has_changed = has_restart || silent != client.silent;
         // A ring change can make silent nodes replicas of one row, and no poll would differ.
-        let has_silent_pair = self.store_wide().is_reached_by(silent);
+        let has_silent_pair = self.store_wide(state).is_reached_by(silent);
 
         match self.flaw {
             _ if client.ring.is_none() => true,
@@ -96,40 +104,102 @@ impl RingModel {
     }
 
     /// Returns the rule of S24 for a cluster in which any two nodes share some row.
-    fn store_wide(&self) -> Scope {
+    fn store_wide(&self, state: &State) -> Scope {
         let limit = self.setup.replicas.min(2).into();
-        Scope { nodes: self.setup.cluster(), limit, is_store_wide: true }
+        Scope { nodes: state.cluster, limit, is_store_wide: true }
     }
 
-    fn scope(&self, client: &Client) -> Scope {
-        client.ring.filter(|_| client.trusts_ring).map_or(self.store_wide(), Scope::of_row)
+    fn scope(&self, state: &State, client: &Client) -> Scope {
+        client.ring.filter(|_| client.trusts_ring).map_or(self.store_wide(state), Scope::of_row)
     }
 
-    /// Decides whether the starts that a poll reveals are a possible loss of the row.
-    fn judge_starts(&self, state: &State, client: &mut Client, answers: Nodes) {
-        let mut scope = self.scope(client);
+    /// Opens the starts that a poll reveals, and decides whether the open ones are a possible loss
+    /// of the row. Returns `false` if that depends on silent nodes.
+    fn judge_starts(&self, state: &State, client: &mut Client, is_confirmed: bool) -> bool {
+        let mut scope = self.scope(state, client);
         if self.has(Flaw::LimitRaised) && !scope.is_store_wide {
             scope.limit += 1;
         }
 
         // S25: a start that another client has recorded needs no further skip.
-        let started = answers & client.starts.unknown & state.journal.starts.unknown;
-        let (mut affects_row, mut affects_any_row) = (false, false);
-        for node in started.members() {
-            let down_together = self.setup.cluster() - client.starts.seen_since(node, answers);
-            affects_row |= scope.nodes.contains(node) && scope.is_reached_by(down_together);
-            affects_any_row |= self.store_wide().is_reached_by(down_together);
+        let started = (client.unseen - client.silent) & state.journal.unrecorded;
+        if client.has_other_ring {
+            client.passed_early = Nodes::NONE;
+        }
+        client.open = client.open | (started - client.passed_early);
+        client.unseen = client.unseen & client.silent;
+        client.passed_early = client.passed_early & client.silent;
+
+        let is_reached = |scope: Scope, is_down: bool| {
+            let down = if is_down { client.open | client.silent } else { client.open };
+            !(client.open & scope.nodes).is_empty() && scope.is_reached_by(down)
+        };
+        let is_in_other_ring = client.has_other_ring
+            && !client.open.is_empty()
+            && !self.has(Flaw::RestartBeforeChangeIgnored);
+        let is_lost = is_in_other_ring || is_reached(scope, is_confirmed);
+        let is_decided = is_lost || !is_reached(scope, true);
+
+        let forgets_earlier = self.has(Flaw::LatestLossOnly)
+            && !started.is_empty()
+            && is_reached(self.store_wide(state), is_confirmed);
+        client.must_skip = is_lost || (client.must_skip && !forgets_earlier);
+        if is_lost {
+            client.open = Nodes::NONE;
+        }
+        is_decided
+    }
+
+    /// S42: hears from the other replicas if one is suspect. Returns `None` if that fails.
+    fn hear(&self, state: &mut State, client: &Client) -> Option<()> {
+        let replicas = state.replicas;
+        let suspects = (client.silent | client.open) & replicas;
+        // With more replicas, the read may fall back on a quorum that leaves out any one of them.
+        let is_heard = replicas.len() == 3 && !suspects.is_empty() && !client.must_skip;
+        if !is_heard || self.has(Flaw::SuspectIgnored) {
+            return Some(());
         }
 
-        let forgets_earlier = affects_any_row && self.has(Flaw::LatestLossOnly);
-        client.must_skip = affects_row || (client.must_skip && !forgets_earlier);
+        let others = replicas - suspects;
+        // A coordinator may regard the other replica as down, and so read the suspect instead.
+        if !(self.has(Flaw::OneCoordinator) && suspects.is_subset(state.up)) {
+            state.read_repair(others);
+        }
+        others.is_subset(state.up).then_some(())
+    }
+
+    /// S38: reads the row, and closes the open starts unless too many replicas are silent.
+    fn pass(&self, state: &mut State, client: &mut Client, readers: Nodes) -> Option<()> {
+        let silent = client.silent & state.replicas;
+        let needs_all = silent.is_empty() && !self.has(Flaw::PassReadsQuorum);
+        let is_possible = !client.open.is_empty() && (!needs_all || readers == state.replicas);
+
+        is_possible.then(|| {
+            state.read_repair(readers);
+            // A node that has started again since the poll keeps its start open.
+            client.open = client.open & client.unseen;
+        })
+    }
+
+    /// S38: reads the row from all replicas, so that the start of a silent `node` is not opened.
+    fn pass_early(&self, state: &mut State, client: &mut Client, node: Nodes) -> Option<()> {
+        // The poll after the pass shows the starts that the client has not seen yet.
+        let suspects =
+            (client.silent | client.open | client.unseen) & self.scope(state, client).nodes;
+        let is_alone = suspects == node || self.has(Flaw::EarlyPassBesideSuspect);
+        let is_possible = is_alone && state.replicas.len() > 1 && state.serving() == state.replicas;
+
+        is_possible.then(|| {
+            state.read_repair(state.replicas);
+            client.passed_early = client.passed_early | node;
+        })
     }
 
     /// Returns whether the row is watched, which can require a skip for its silent replicas.
-    fn judge_silence(&self, client: &mut Client, is_confirmed: bool) -> bool {
+    fn judge_silence(&self, state: &State, client: &mut Client, is_confirmed: bool) -> bool {
         let scope = match client.ring {
             Some(replicas) if self.has(Flaw::FallbackIgnoresSilence) => Scope::of_row(replicas),
-            _ => self.scope(client),
+            _ => self.scope(state, client),
         };
         let silent = client.silent & scope.nodes;
         let has_quorum = (scope.nodes - silent).has_quorum_of(scope.nodes);
@@ -177,12 +247,12 @@ fn write(state: &mut State, client: &mut Client, missed: Nodes) -> Option<()> {
 
 /// Records the client's ring, once the row has skipped and the start times are recorded.
 fn record_ring(state: &mut State, client: &mut Client) -> Option<()> {
-    let mut starts = state.journal.starts;
-    starts.merge(&client.starts);
-    let is_settled = !client.must_skip && starts == state.journal.starts;
+    let is_recorded = state.journal.unrecorded.is_subset(client.unseen);
+    let is_settled = !client.must_skip && client.open.is_empty() && is_recorded;
 
     let ring = client.ring.filter(|_| is_settled && !client.trusts_ring)?;
     state.journal.ring = Some(ring);
     client.trusts_ring = true;
+    client.has_other_ring = false;
     Some(())
 }

@@ -1,4 +1,5 @@
-//! The model of a ring: which crashes of single nodes make a row skip (S24).
+//! The model of a ring: which crashes of single nodes make a row skip (S24), and how it
+//! continues after the others (S38, S42).
 
 mod cases;
 mod client;
@@ -6,7 +7,6 @@ mod model;
 mod nodes;
 mod property;
 pub mod setup;
-mod starts;
 mod state;
 mod trace;
 
@@ -20,7 +20,9 @@ pub const SUITE: Suite<Setup> = Suite {
     exhaustive: &[
         Setup::replicas(1).crashes(3).ring_changes(1).lost_records(),
         Setup::replicas(2).ring_changes(1).lost_records(),
-        Setup::replicas(3).crashes(4),
+        Setup::replicas(3).crashes(4).missed_writes(),
+        Setup::replicas(3).two_clients().crashes(3).missed_writes(),
+        Setup::replicas(3).two_clients().missed_writes().decommission(),
         Setup::replicas(3).crashes(3).ring_changes(1),
         Setup::replicas(3).two_clients().ring_changes(1),
         Setup::replicas(3).two_clients().lost_records(),
@@ -34,6 +36,8 @@ pub const SUITE: Suite<Setup> = Suite {
         Setup::replicas(2).lost_records(),
         Setup::replicas(3).ring_changes(1),
         Setup::replicas(3).two_clients(),
+        Setup::replicas(3).missed_writes(),
+        Setup::replicas(3).missed_writes().decommission(),
         Setup::replicas(4).missed_writes(),
         Setup::replicas(5).missed_writes(),
     ],

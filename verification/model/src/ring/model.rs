@@ -31,43 +31,9 @@ impl RingModel {
         (state.up - interchangeable) | first
     }
 
-    fn crash(&self, state: &mut State, node: u8, undone: Undone) {
-        let crashed = Nodes::only(node);
-        state.crashes += 1;
-        state.ever_crashed = state.ever_crashed | crashed;
-        state.up = state.up - crashed;
-        state.behind = state.behind | (state.unsynced & crashed);
-        state.unsynced = state.unsynced - crashed;
-
-        // The two records are in different partitions, so either can be lost without the other.
-        if let Some(synced) = state.synced_journal {
-            if matches!(undone, Undone::StartTimes | Undone::Both) {
-                state.journal.starts = synced.starts;
-            }
-            if matches!(undone, Undone::Ring | Undone::Both) {
-                state.journal.ring = synced.ring;
-            }
-        }
-
-        for starts in state.all_starts(self.setup.clients) {
-            starts.crash(node);
-        }
-        for client in &mut state.clients {
-            if let Some(view) = &mut client.view {
-                view.crashed = view.crashed | crashed;
-            }
-            // S24 assumes that a confirmation lapses before a node can return, serve, crash and be
-            // reported as down again.
-            client.presumed_down = client.presumed_down - crashed;
-        }
-    }
-
     fn start(&self, state: &mut State, node: u8) {
-        let running = state.up;
-        state.up = running | Nodes::only(node);
-        for starts in state.all_starts(self.setup.clients) {
-            starts.start(node, running);
-        }
+        state.up = state.up | Nodes::only(node);
+        state.change_starts(self.setup.clients, |unknown| unknown | Nodes::only(node));
 
         // A restart takes longer than a sync of the other nodes, and longer than a poll is valid.
         state.unsynced = Nodes::NONE;
@@ -82,11 +48,15 @@ impl RingModel {
     /// Moves the row from one node to another, which writes the first node's copy to its disk.
     fn change_ring(&self, state: &mut State) -> Option<()> {
         let exchanged = self.setup.exchanged();
+        let needed = if self.setup.decommissions { state.cluster } else { exchanged };
         let is_possible =
-            state.ring_changes < self.setup.ring_changes && exchanged.is_subset(state.up);
+            state.ring_changes < self.setup.ring_changes && needed.is_subset(state.up);
 
         is_possible.then(|| {
             let (leaving, joining) = (exchanged & state.replicas, exchanged - state.replicas);
+            if self.setup.decommissions {
+                self.repair_and_remove(state, leaving);
+            }
             state.ring_changes += 1;
             state.replicas = (state.replicas - leaving) | joining;
             state.unsynced = state.unsynced - leaving;
@@ -96,14 +66,23 @@ impl RingModel {
         })
     }
 
+    fn repair_and_remove(&self, state: &mut State, leaving: Nodes) {
+        state.read_repair(state.replicas);
+        state.unsynced = Nodes::NONE;
+        state.cluster = state.cluster - leaving;
+        state.up = state.cluster;
+        state.long_running = state.cluster;
+        state.change_starts(self.setup.clients, |unknown| unknown - leaving);
+    }
+
     fn client_actions(&self, state: &State, index: usize, actions: &mut Vec<Action>) {
         let client = &state.clients[index];
         let mut add = |step| actions.push(Action::Client(index, step));
 
-        for hidden in (state.up & client.starts.unknown).subsets() {
+        for hidden in ((state.up - state.long_running) & client.unseen).subsets() {
             add(Step::Poll { hidden });
         }
-        if state.up != self.setup.cluster() {
+        if state.up != state.cluster {
             add(Step::PollAndConfirm);
         }
 
@@ -114,11 +93,49 @@ impl RingModel {
                     add(Step::Write { missed: Nodes::only(node) });
                 }
             }
+            let is_quorum = |readers: &Nodes| readers.has_quorum_of(state.replicas);
+            for readers in state.serving().subsets().filter(is_quorum) {
+                add(Step::Pass { readers });
+            }
             add(Step::RecordStartTimes);
             add(Step::RecordRing);
         }
 
+        for node in (client.silent & state.serving()).members() {
+            add(Step::EarlyPass(node));
+        }
         add(Step::Replace);
+    }
+}
+
+fn crash(state: &mut State, node: u8, undone: Undone) {
+    let crashed = Nodes::only(node);
+    state.crashes += 1;
+    state.ever_crashed = state.ever_crashed | crashed;
+    state.up = state.up - crashed;
+    state.long_running = state.long_running - crashed;
+    state.behind = state.behind | (state.unsynced & crashed);
+    state.unsynced = state.unsynced - crashed;
+
+    // The two records are in different partitions, so either can be lost without the other.
+    if let Some(synced) = state.synced_journal {
+        if matches!(undone, Undone::StartTimes | Undone::Both) {
+            state.journal.unrecorded = synced.unrecorded;
+        }
+        if matches!(undone, Undone::Ring | Undone::Both) {
+            state.journal.ring = synced.ring;
+        }
+    }
+
+    for client in &mut state.clients {
+        if let Some(view) = &mut client.view {
+            view.crashed = view.crashed | crashed;
+        }
+        // S24 assumes that a confirmation lapses before a node can return, serve, crash and be
+        // reported as down again.
+        client.presumed_down = client.presumed_down - crashed;
+        // The node's uptime will show that it has started after the pass.
+        client.passed_early = client.passed_early - crashed;
     }
 }
 
@@ -129,7 +146,8 @@ impl Model for RingModel {
     fn init_states(&self) -> Vec<State> {
         let replicas = Nodes::first(self.setup.replicas);
         let with_record = |ring| {
-            let mut state = State { up: self.setup.cluster(), replicas, ..State::default() };
+            let cluster = self.setup.initial_cluster();
+            let mut state = State { cluster, up: cluster, replicas, ..State::default() };
             state.journal.ring = ring;
             state.synced_journal = self.setup.loses_records.then_some(state.journal);
             state
@@ -151,7 +169,7 @@ impl Model for RingModel {
                 actions.extend(losses.map(|undone| Action::Crash(node, undone)));
             }
         }
-        actions.extend((self.setup.cluster() - state.up).members().map(Action::Start));
+        actions.extend((state.cluster - state.up).members().map(Action::Start));
         actions.push(Action::ChangeRing);
 
         for index in 0..self.setup.clients {
@@ -162,7 +180,7 @@ impl Model for RingModel {
     fn next_state(&self, before: &State, action: Action) -> Option<State> {
         let mut state = *before;
         match action {
-            Action::Crash(node, undone) => self.crash(&mut state, node, undone),
+            Action::Crash(node, undone) => crash(&mut state, node, undone),
             Action::Start(node) => self.start(&mut state, node),
             Action::ChangeRing => self.change_ring(&mut state)?,
             Action::Client(index, step) => self.step_client(&mut state, index, step)?,

@@ -5,7 +5,7 @@ use std::fmt;
 use super::nodes::Nodes;
 use crate::checker::trace::quantity;
 
-/// A deviation from S24 in `docs/design.md`.
+/// A deviation from S24, S38 or S42 in `docs/design.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// A row continues without a skip if the cluster reports its silent replicas as down.
@@ -26,6 +26,18 @@ pub enum Flaw {
     StaleRing,
     /// A client reads the ring again only if a poll differs, even while two nodes are silent.
     StaleRingWhileSilent,
+    /// A single restart is harmless even if the ring differs from the recorded one.
+    RestartBeforeChangeIgnored,
+    /// A client reserves beside a suspect replica without hearing from the others.
+    SuspectIgnored,
+    /// It hears from them through only one coordinator.
+    OneCoordinator,
+    /// A client records a start time without a pass.
+    RecordedWithoutPass,
+    /// A pass reads only a quorum.
+    PassReadsQuorum,
+    /// An early pass counts although another replica is suspect too.
+    EarlyPassBesideSuspect,
 }
 
 /// Bounds of an exploration with one row. The cluster has one more node than the row has replicas.
@@ -39,6 +51,8 @@ pub struct Setup {
     pub crashes: u8,
     /// How often the row may move between the first node and the last.
     pub ring_changes: u8,
+    /// Whether that change is a repair, followed by the removal of the first node.
+    pub decommissions: bool,
     /// Whether one running replica may miss each write.
     pub misses_writes: bool,
     /// Whether a crash may undo the latest records, and the ring may be unrecorded at first.
@@ -53,6 +67,7 @@ impl Setup {
             clients: 1,
             crashes: 2,
             ring_changes: 0,
+            decommissions: false,
             misses_writes: false,
             loses_records: false,
         }
@@ -70,6 +85,10 @@ impl Setup {
         Self { ring_changes, ..self }
     }
 
+    pub(super) const fn decommission(self) -> Self {
+        Self { ring_changes: 1, decommissions: true, ..self }
+    }
+
     pub(super) const fn missed_writes(self) -> Self {
         Self { misses_writes: true, ..self }
     }
@@ -78,7 +97,7 @@ impl Setup {
         Self { loses_records: true, ..self }
     }
 
-    pub(super) fn cluster(self) -> Nodes {
+    pub(super) fn initial_cluster(self) -> Nodes {
         Nodes::first(self.replicas + 1)
     }
 
@@ -94,7 +113,9 @@ impl fmt::Display for Setup {
         let clients = quantity(self.clients, "client");
         write!(f, "{replicas} on {nodes} nodes, {clients}; up to {} crashes", self.crashes)?;
 
-        if self.ring_changes > 0 {
+        if self.decommissions {
+            write!(f, ", 1 decommission")?;
+        } else if self.ring_changes > 0 {
             write!(f, ", {}", quantity(self.ring_changes, "ring change"))?;
         }
         if self.misses_writes {

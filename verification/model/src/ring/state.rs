@@ -1,7 +1,6 @@
 //! The state of the ring model, and the steps that lead from one state to the next.
 
 use super::nodes::Nodes;
-use super::starts::Starts;
 
 /// A poll that lets the row continue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -12,11 +11,18 @@ pub(super) struct View {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Client {
-    pub(super) starts: Starts,
+    /// The nodes whose latest start the client has not seen.
+    pub(super) unseen: Nodes,
+    /// The nodes whose start it has seen, but not dealt with by a pass or a skip.
+    pub(super) open: Nodes,
+    /// The silent nodes for which it has made a pass since their latest start.
+    pub(super) passed_early: Nodes,
     /// The row's replicas in the ring that the client last read.
     pub(super) ring: Option<Nodes>,
     /// Whether the journal recorded that ring. Otherwise, the store-wide rule applies.
     pub(super) trusts_ring: bool,
+    /// Whether the journal recorded another ring.
+    pub(super) has_other_ring: bool,
     /// The nodes that did not answer the latest poll.
     pub(super) silent: Nodes,
     /// The silent nodes that have already counted as a possible loss of the row.
@@ -28,14 +34,18 @@ pub(super) struct Client {
 /// The records that clients share.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Journal {
-    pub(super) starts: Starts,
+    /// The nodes whose latest start time is not recorded.
+    pub(super) unrecorded: Nodes,
     /// The row's replicas stand for the checksum of the ring.
     pub(super) ring: Option<Nodes>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct State {
+    pub(super) cluster: Nodes,
     pub(super) up: Nodes,
+    /// The nodes that have run for as long as a decommission takes, and so answer polls.
+    pub(super) long_running: Nodes,
     pub(super) replicas: Nodes,
     /// The replicas that do not have the row's latest write.
     pub(super) behind: Nodes,
@@ -63,11 +73,22 @@ impl State {
         (self.behind & self.up).has_quorum_of(self.replicas)
     }
 
-    /// Returns every copy of the start times, in the journal and in the first `clients` clients.
-    pub(super) fn all_starts(&mut self, clients: u8) -> impl Iterator<Item = &mut Starts> {
-        let journals = [&mut self.journal].into_iter().chain(&mut self.synced_journal);
-        let clients = self.clients.iter_mut().take(clients.into());
-        journals.map(|journal| &mut journal.starts).chain(clients.map(|client| &mut client.starts))
+    /// Reads the row from these replicas, which gives all of them the latest write if one has it.
+    pub(super) fn read_repair(&mut self, readers: Nodes) {
+        if !readers.is_subset(self.behind) {
+            self.unsynced = self.unsynced | (readers & self.behind);
+            self.behind = self.behind - readers;
+        }
+    }
+
+    /// Applies `change` to every set of unknown starts, in the journal and in the first `clients`.
+    pub(super) fn change_starts(&mut self, clients: u8, change: impl Fn(Nodes) -> Nodes) {
+        for journal in [&mut self.journal].into_iter().chain(&mut self.synced_journal) {
+            journal.unrecorded = change(journal.unrecorded);
+        }
+        for client in self.clients.iter_mut().take(clients.into()) {
+            client.unseen = change(client.unseen);
+        }
     }
 }
 
@@ -101,6 +122,12 @@ pub(super) enum Step {
     Write {
         missed: Nodes,
     },
+    /// Reads the row from these replicas, for the nodes whose start is open.
+    Pass {
+        readers: Nodes,
+    },
+    /// Reads the row from all replicas, for a silent node.
+    EarlyPass(u8),
     RecordStartTimes,
     RecordRing,
     /// Exits, and a new process takes over.

@@ -17,6 +17,9 @@ impl Trace for RingModel {
                 format!("Node {} CRASHES{lost}.", node + 1)
             }
             Action::Start(node) => format!("Node {} starts and serves.", node + 1),
+            Action::ChangeRing if self.setup.decommissions => {
+                format!("After a repair, node 1 LEAVES: the row moves to {}.", after.replicas)
+            }
             Action::ChangeRing => format!("The ring CHANGES: the row moves to {}.", after.replicas),
             Action::Client(index, step) => {
                 format!("{} {}.", client_name(index), client_step(before, after, index, step))
@@ -25,7 +28,7 @@ impl Trace for RingModel {
     }
 
     fn describe_store(&self, state: &State) -> String {
-        let down = self.setup.cluster() - state.up;
+        let down = state.cluster - state.up;
         format!("replicas={} down={down} behind={}", state.replicas, state.behind)
     }
 
@@ -46,6 +49,8 @@ fn client_step(before: &State, after: &State, index: usize, step: Step) -> Strin
                 None => verb.to_owned(),
             }
         }
+        Step::Pass { readers } => format!("makes a pass, which reads {readers}"),
+        Step::EarlyPass(node) => format!("makes an early pass for node {}", node + 1),
         Step::RecordStartTimes => "records the start times".to_owned(),
         Step::RecordRing => "records the ring".to_owned(),
         Step::Replace => "is replaced by a new process".to_owned(),

@@ -13,6 +13,9 @@ use super::server::Process;
 use super::{DROPPED, Deployment, STRICT, Scenario};
 use crate::cluster::NODES;
 
+/// How long a node serves as a replica before it responds to clients, as measured on Cassandra.
+const UNSEEN_SERVICE: Duration = Duration::from_secs(10);
+
 pub(super) struct Nemesis<'a> {
     scenario: &'a Arc<Scenario>,
     servers: Vec<Server>,
@@ -98,8 +101,11 @@ impl<'a> Nemesis<'a> {
                 let pause = if rng.happens(500) { Duration::ZERO } else { rng.millis(0..=5_000) };
                 for node in 0..NODES {
                     cluster.stop(node);
+                    self.block_for_all(&[node]);
                     // An idle client can miss a shorter restart, and then skips to be safe.
                     cluster.boot(node, rng.millis(1_100..=3_000)).await;
+                    sleep(UNSEEN_SERVICE).await;
+                    self.block_for_all(&[]);
                     sleep(pause).await;
                 }
             }

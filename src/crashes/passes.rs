@@ -1,0 +1,103 @@
+//! Decides which passes are due, and which starts a finished one has dealt with (S38).
+//!
+//! A *pass* reads the rows of some nodes from all replicas, which gives those nodes the writes that
+//! they have lost. It relies on the *steady* replicas: those that have run throughout.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::Restarts;
+use crate::store::{NodeStatus, Nodes};
+
+/// A pass that is about to begin.
+#[derive(Debug)]
+pub(crate) struct Pass {
+    /// The nodes whose rows it reads.
+    pub(crate) targets: BTreeSet<Uuid>,
+    /// The number of changes of the ring, if it reads all rows because of those.
+    pub(crate) ring_changes: Option<u64>,
+    /// The latest poll before it.
+    pub(crate) nodes: Nodes,
+    is_early: bool,
+    /// When it began, on the client's clock.
+    began: Duration,
+    /// The start times of the nodes that it relies on.
+    start_times: BTreeMap<Uuid, i64>,
+}
+
+impl Pass {
+    /// Returns whether the pass needs this node although it is silent.
+    pub(crate) fn is_early_for(&self, id: Uuid) -> bool {
+        self.is_early && self.targets.contains(&id)
+    }
+}
+
+/// A pass that was made for a node while that was silent.
+#[derive(Debug)]
+pub(super) struct EarlyPass {
+    began: Duration,
+    pub(super) steady: BTreeSet<Uuid>,
+}
+
+impl EarlyPass {
+    /// Returns whether the pass began after the start in a `status` that has arrived by `now`. This
+    /// compares no two clocks, only durations.
+    pub(super) fn follows(&self, status: &NodeStatus, now: Duration) -> bool {
+        // Both of the node's times are rounded down.
+        let least_uptime = u64::try_from(status.seen - status.started - 1).unwrap_or(0);
+        now.saturating_sub(self.began) < Duration::from_secs(least_uptime)
+    }
+}
+
+impl Restarts {
+    /// Returns the pass that the open starts or a change of the ring need, if there are any.
+    pub(crate) fn due_pass(&self, nodes: &Nodes, now: Duration) -> Option<Pass> {
+        let targets = self.starts.nodes();
+        let ring_changes = self.is_ring_unread().then_some(self.ring_changes);
+        let is_due = !targets.is_empty() || ring_changes.is_some();
+        is_due.then(|| Pass { ring_changes, ..self.pass(targets, nodes, now) })
+    }
+
+    /// Returns a pass for a silent node that may have started. A node serves as a replica before it
+    /// responds to clients, so this can be over before an operator stops the next node.
+    pub(crate) fn early_pass(&self, id: Uuid, nodes: &Nodes, now: Duration) -> Pass {
+        let mut pass = Pass { is_early: true, ..self.pass(BTreeSet::from([id]), nodes, now) };
+        // A node with an open start may have lost the same writes.
+        for other in self.starts.nodes() {
+            pass.start_times.remove(&other);
+        }
+        pass
+    }
+
+    fn pass(&self, targets: BTreeSet<Uuid>, nodes: &Nodes, began: Duration) -> Pass {
+        let responding = self.known.iter().filter(|(id, _)| !nodes.is_silent(**id));
+        let start_times = responding.map(|(id, status)| (*id, status.started)).collect();
+        Pass {
+            targets,
+            ring_changes: None,
+            nodes: nodes.clone(),
+            is_early: false,
+            began,
+            start_times,
+        }
+    }
+
+    /// Takes in a `pass` whose last read has succeeded at the time `ended`.
+    pub(crate) fn finish(&mut self, pass: &Pass, ended: Duration) {
+        let has_run = |(id, started): &(&Uuid, &i64)| self.has_run(**id, **started, ended);
+        let steady: BTreeSet<_> =
+            pass.start_times.iter().filter(has_run).map(|(id, _)| *id).collect();
+
+        for &id in &pass.targets {
+            if pass.is_early {
+                self.early_passes
+                    .insert(id, EarlyPass { began: pass.began, steady: steady.clone() });
+            } else if steady.contains(&id) {
+                self.starts.repair(id, &steady);
+            }
+        }
+        self.ring_changes_read = pass.ring_changes.unwrap_or(self.ring_changes_read);
+    }
+}

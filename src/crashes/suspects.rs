@@ -1,0 +1,83 @@
+//! Says which replicas an attempt must hear from, and whether it may have spanned a restart (S42).
+//!
+//! A replica is *suspect* if it may lack a write that it has acknowledged: it is silent, and so may
+//! have restarted unseen, or its start is open. If another replica has missed that write, these two
+//! form a quorum without it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::{MIN_RESTART, Restarts};
+use crate::store::{Hearing, Nodes, Partition};
+use crate::values::SequenceName;
+
+/// The replicas of a sequence's row and watermarks when an attempt began.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Survey {
+    /// The reads that must precede the attempt's write.
+    pub(crate) hearings: Vec<Hearing>,
+    pub(crate) suspects: BTreeSet<Uuid>,
+    /// The latest known start time of each replica whose restart would burn the attempt.
+    start_times: BTreeMap<Uuid, Option<i64>>,
+    /// When it was taken, on the client's clock.
+    taken: Duration,
+}
+
+impl Survey {
+    /// Returns whether each replica of an `earlier` survey still has the same start time.
+    pub(crate) fn continues(&self, earlier: &Self) -> bool {
+        self.start_times == earlier.start_times
+    }
+}
+
+impl Restarts {
+    /// Surveys the replicas of a sequence in the latest poll, `nodes`. Returns `None` if too few of
+    /// them have responded to that.
+    pub(crate) fn survey(
+        &self,
+        name: &SequenceName,
+        nodes: &Nodes,
+        now: Duration,
+    ) -> Option<Survey> {
+        let mut survey = Survey { taken: now, ..Survey::default() };
+        let silent = nodes.silent_ids();
+        let started = self.starts.nodes();
+
+        for partition in [Partition::Row, Partition::Watermarks] {
+            let replicas = nodes.replicas_of(partition, name);
+            let count = if nodes.ring.is_some() { replicas.len() } else { nodes.replicas };
+
+            // Two quorums of an even number share two replicas, so one crash does no harm there.
+            let is_exposed = self.may_lose() && count >= 3 && count % 2 == 1;
+            let silent = &replicas & &silent;
+            let suspects = &silent | &(&replicas & &started);
+            if is_exposed && partition == Partition::Row && 2 * silent.len() > replicas.len() {
+                return None;
+            }
+
+            if is_exposed {
+                let start_time = |id| self.known.get(id).map(|status| status.started);
+                survey.start_times.extend(replicas.iter().map(|id| (*id, start_time(id))));
+            }
+            if (is_exposed && !suspects.is_empty()) || self.is_ring_unread() {
+                // A start remains open beside a silent replica only if it cannot lose this row.
+                let dispensable = if silent.is_empty() { &suspects } else { &silent };
+                survey.hearings.push(Hearing::new(partition, &replicas, dispensable));
+                survey.suspects.extend(suspects);
+            }
+        }
+        Some(survey)
+    }
+
+    /// Returns whether no replica can have crashed and served again between `survey` and `now`.
+    pub(crate) fn is_uninterrupted(&self, survey: &Survey, now: Duration) -> bool {
+        // The attempt does not rely on a suspect, unless that has had time to restart once more.
+        let is_recent = now.saturating_sub(survey.taken) < MIN_RESTART;
+        survey.start_times.iter().all(|(id, started)| {
+            (is_recent && survey.suspects.contains(id))
+                || started.is_some_and(|started| self.has_run(*id, started, now))
+        })
+    }
+}

@@ -1,0 +1,203 @@
+//! Gives a node the writes that it has lost, by reading its rows from all replicas (S38).
+//!
+//! A crash or a new node can leave a row's last write on only one replica. The next reservation
+//! would spread it, but an idle row stays stale until that replica is down too, and the others then
+//! grant the same IDs again. `crashes/passes.rs` decides which *passes* are due.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::Worker;
+use crate::catalog::CONCURRENT_READS;
+use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT, Pass};
+use crate::error::Error;
+use crate::evidence::{Kind, name_of};
+use crate::runtime::concurrent::{join_all, try_join_limited};
+use crate::store::{Level, Nodes, Partition, ReplicaRead, Replicas, Reply, StoreError};
+use crate::store::{StoreErrorKind, StoreFuture};
+use crate::values::SequenceName;
+
+/// The longest pause after a pass has failed.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+/// The pause between two tests of whether a silent node serves as a replica.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// How many names are tried to find a row of a certain node.
+const PROBE_NAMES: u32 = 10_000;
+
+impl Worker {
+    /// Makes each pass that becomes due, until the future is dropped.
+    pub(super) async fn pass_when_due(&self) {
+        let mut pause = POLL_INTERVAL;
+        loop {
+            let Some(pass) = self.guard.due_pass() else {
+                pause = POLL_INTERVAL;
+                self.guard.changed().await;
+                continue;
+            };
+
+            self.make_pass(&pass).await;
+            if self.guard.due_pass().is_some() {
+                self.guard.end_recording();
+                sleep(pause).await;
+                pause = MAX_PAUSE.min(2 * pause);
+            }
+        }
+    }
+
+    /// Makes a pass for each silent node that serves as a replica again, until the future is
+    /// dropped. Without it, a quick rolling restart would make sequences skip.
+    pub(super) async fn pass_early(&self) {
+        let Some(replicas) = self.store.store().replicas() else { return };
+        let mut were_down = BTreeSet::new();
+
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            let may_lose = !self.guard.sync_time().is_zero();
+            let Some(nodes) = self.guard.latest_poll().filter(|_| may_lose) else { continue };
+
+            let silent = nodes.silent_ids();
+            were_down.retain(|id| silent.contains(id));
+            let probes = join_all(silent.iter().map(|id| is_serving(replicas, &nodes, *id))).await;
+
+            for (id, is_serving) in silent.into_iter().zip(probes) {
+                if !is_serving {
+                    were_down.insert(id);
+                } else if were_down.remove(&id)
+                    && let Some(pass) = self.guard.early_pass(id)
+                {
+                    self.make_pass(&pass).await;
+                }
+            }
+        }
+    }
+
+    async fn make_pass(&self, pass: &Pass) {
+        match self.read_store(pass).await {
+            Ok(()) => self.guard.finish_pass(pass).await,
+            Err(error) => tracing::debug!(%error, "cannot read from all replicas yet"),
+        }
+    }
+
+    async fn read_store(&self, pass: &Pass) -> Result<(), Error> {
+        let Some(replicas) = self.store.store().replicas() else { return Ok(()) };
+        let began = Instant::now();
+
+        let mut names = self.names_in_service().await?;
+        if pass.ring_changes.is_some() {
+            names.extend(self.read_shared_data(replicas, &pass.nodes).await?);
+        }
+        let reads = names.iter().map(|name| self.read_sequence(replicas, name, pass));
+        try_join_limited(CONCURRENT_READS, reads).await?;
+
+        let milliseconds = began.elapsed().as_millis();
+        tracing::info!(milliseconds, "read the sequences from all replicas after a node change");
+        Ok(())
+    }
+
+    /// Reads what concerns the whole store, and returns the names that any replica has.
+    async fn read_shared_data(
+        &self,
+        replicas: &dyn Replicas,
+        nodes: &Nodes,
+    ) -> Result<Vec<SequenceName>, Error> {
+        let locations = self.store.locations();
+        let start_times = nodes.all.keys().map(|id| (Kind::Node, name_of(*id)));
+        for (kind, name) in start_times.chain([(Kind::Protection, Kind::Protection.name())]) {
+            self.read_anywhere(nodes, &|until| locations.read_entry_from_all(kind, &name, until))
+                .await?;
+        }
+        self.read_anywhere(nodes, &|until| replicas.list_from_all(until)).await
+    }
+
+    async fn read_sequence(
+        &self,
+        replicas: &dyn Replicas,
+        name: &SequenceName,
+        pass: &Pass,
+    ) -> Result<(), Error> {
+        for partition in [Partition::Row, Partition::Watermarks] {
+            let holders = pass.nodes.replicas_of(partition, name);
+            if pass.ring_changes.is_none() && holders.is_disjoint(&pass.targets) {
+                continue;
+            }
+
+            // A silent replica is not steady, so the pass closes no start that depends on it.
+            let is_absent = |id: &Uuid| pass.nodes.is_silent(*id) && !pass.is_early_for(*id);
+            let level = if holders.iter().any(is_absent) { Level::Quorum } else { Level::All };
+            let read = ReplicaRead { partition, level, coordinator: None };
+            self.read(&|until| Box::pin(require(replicas, name, read, until))).await?;
+        }
+
+        // A new replica may also lack data that has long been on the disks of the others.
+        if pass.ring_changes.is_some() {
+            let locations = self.store.locations();
+            let read_all = |until| async move {
+                let Some(row) = replicas.read_row_from_all(name, until).await? else {
+                    return Ok(());
+                };
+                locations.read_evidence_from_all(name, &row, until).await
+            };
+            self.read_anywhere(&pass.nodes, &|until| Box::pin(read_all(until))).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads data whose replicas may be any `nodes`. If one is silent, a failure is to be expected.
+    async fn read_anywhere<'a, T: Default>(
+        &self,
+        nodes: &Nodes,
+        request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
+    ) -> Result<T, Error> {
+        if nodes.silent_ids().is_empty() {
+            return self.read(request).await;
+        }
+        Ok(request(Instant::now() + POLL_TIMEOUT).await.unwrap_or_default())
+    }
+
+    /// Retries a read. No retry helps with a corrupt row or a missing table, and reservations
+    /// report those themselves.
+    async fn read<'a, T: Default>(
+        &self,
+        request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
+    ) -> Result<T, Error> {
+        match self.catalog().retry(&|until| request(until)).await {
+            Err(error) if !error.is_retryable() && !error.is_unknown() => Ok(T::default()),
+            result => result,
+        }
+    }
+}
+
+/// Sends a read, and fails unless enough replicas are up.
+async fn require(
+    replicas: &dyn Replicas,
+    name: &SequenceName,
+    read: ReplicaRead,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    match replicas.read_replicas(name, read, deadline).await? {
+        Reply::Unavailable => Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down")),
+        Reply::Absent | Reply::Found(_) => Ok(()),
+    }
+}
+
+/// Returns whether a silent node answers a read at `ALL`. The row need not exist.
+async fn is_serving(replicas: &dyn Replicas, nodes: &Nodes, id: Uuid) -> bool {
+    let depends_on_node = |name: &SequenceName| {
+        let holders = nodes.replicas_of(Partition::Row, name);
+        holders.iter().filter(|holder| nodes.is_silent(**holder)).eq([&id])
+    };
+    let has_replica_set = match &nodes.ring {
+        Some(ring) => ring.replica_sets().any(|(set, _)| set & &nodes.silent_ids() == [id].into()),
+        None => nodes.silent_ids().len() == 1,
+    };
+
+    let mut names = (0..PROBE_NAMES).flat_map(|number| SequenceName::new(format!("probe{number}")));
+    let Some(name) = has_replica_set.then(|| names.find(depends_on_node)).flatten() else {
+        return false;
+    };
+    let read = ReplicaRead { partition: Partition::Row, level: Level::All, coordinator: None };
+    require(replicas, &name, read, Instant::now() + POLL_TIMEOUT).await.is_ok()
+}

@@ -1,0 +1,76 @@
+//! Reads a partition from the two replicas that remain if a third is down or in doubt (S42).
+//!
+//! A quorum read does not say which replicas it has used, and `Unavailable` does not say which one
+//! is down. But a coordinator always regards itself as alive. If it regards only two of three
+//! replicas as alive, its quorum therefore includes its own.
+
+use std::collections::BTreeSet;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::{Level, Partition, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind};
+use crate::runtime::concurrent::try_join_all;
+use crate::values::SequenceName;
+
+/// The reads that hear from a partition's replicas. They also repair the replicas that they use.
+#[derive(Clone, Debug)]
+pub(crate) struct Hearing {
+    pub(crate) partition: Partition,
+    /// The coordinators, of which `None` stands for any.
+    coordinators: Vec<Option<Uuid>>,
+}
+
+impl Hearing {
+    /// Plans to hear from all `replicas`, or from the others if the cluster regards one of the
+    /// `dispensable` nodes as down. Only two of three can be addressed, so with any other numbers,
+    /// a quorum takes the place of the others.
+    pub(crate) fn new(
+        partition: Partition,
+        replicas: &BTreeSet<Uuid>,
+        dispensable: &BTreeSet<Uuid>,
+    ) -> Self {
+        let others: Vec<_> = replicas.difference(dispensable).copied().map(Some).collect();
+        let is_addressable = replicas.len() == 3 && others.len() == 2;
+        Self { partition, coordinators: if is_addressable { others } else { vec![None] } }
+    }
+
+    /// Returns what each coordinator has found. A timeout is a failure, because the replica that
+    /// has not answered may be the only one with the latest write.
+    pub(crate) async fn send(
+        &self,
+        replicas: &dyn Replicas,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<Reply>, StoreError> {
+        let reads = self.coordinators.iter().map(|&coordinator| {
+            let read = ReplicaRead { partition: self.partition, level: Level::All, coordinator };
+            read_through(replicas, name, read, deadline)
+        });
+        try_join_all(reads).await
+    }
+}
+
+/// Reads at `ALL`, or else at `QUORUM` between two reads that both find a replica down.
+async fn read_through(
+    replicas: &dyn Replicas,
+    name: &SequenceName,
+    from_all: ReplicaRead,
+    deadline: Instant,
+) -> Result<Reply, StoreError> {
+    let before = replicas.read_replicas(name, from_all, deadline).await?;
+    if before != Reply::Unavailable {
+        return Ok(before);
+    }
+
+    let from_quorum = ReplicaRead { level: Level::Quorum, ..from_all };
+    let between = replicas.read_replicas(name, from_quorum, deadline).await?;
+
+    // If the third replica has returned meanwhile, the quorum may have left out the coordinator.
+    match (between, replicas.read_replicas(name, from_all, deadline).await?) {
+        (Reply::Unavailable, Reply::Unavailable) => {
+            Err(StoreError::new(StoreErrorKind::NotApplied, "too many replicas are down"))
+        }
+        (reply, Reply::Unavailable) | (_, reply) => Ok(reply),
+    }
+}
