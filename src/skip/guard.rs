@@ -186,7 +186,7 @@ impl State {
             Silence::Down => "the cluster reports those nodes as down; start them",
             _ => UNREACHABLE_HINT,
         };
-        let addresses = poll.silent_addresses.join(", ");
+        let addresses = poll.describe(&poll.silent_ids());
         waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
     }
 

@@ -63,7 +63,7 @@ impl Reachability {
             self.reported.extend(&silent);
             tracing::warn!(
                 target: "lamport_seq::compatibility",
-                nodes = nodes.silent_addresses.join(", "), hint = UNREACHABLE_HINT,
+                nodes = nodes.describe(&silent), hint = UNREACHABLE_HINT,
                 "this client cannot reach a node that is up, so a restart of another node would \
                  pause its reservations"
             );

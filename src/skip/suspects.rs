@@ -29,6 +29,7 @@ const MAX_DETECTION: Duration = Duration::from_secs(35);
 struct Wait {
     /// When it has ended, or else when callers give up.
     end: Instant,
+    has_ended: bool,
     is_logged: bool,
 }
 
@@ -42,7 +43,7 @@ impl Waits {
         self.0.retain(|id, _| nodes.is_silent(*id));
         for id in nodes.silent_ids() {
             let end = Instant::now() + MAX_DETECTION;
-            self.0.entry(id).or_insert(Wait { end, is_logged: false });
+            self.0.entry(id).or_insert(Wait { end, has_ended: false, is_logged: false });
         }
     }
 
@@ -51,18 +52,27 @@ impl Waits {
         nodes.iter().filter_map(|id| self.0.get(id)).map(|wait| wait.end).max()
     }
 
-    fn of(&mut self, nodes: &BTreeSet<Uuid>) -> impl Iterator<Item = &mut Wait> {
-        self.0.iter_mut().filter(|(id, _)| nodes.contains(id)).map(|(_, wait)| wait)
+    /// Ends the waits for these `nodes`, because a read has succeeded with or without them.
+    fn finish(&mut self, nodes: &BTreeSet<Uuid>) {
+        for (_, wait) in self.0.iter_mut().filter(|(id, _)| nodes.contains(id)) {
+            wait.end = wait.end.min(Instant::now());
+            wait.has_ended = true;
+        }
     }
 
-    fn finish(&mut self, nodes: &BTreeSet<Uuid>) {
-        self.of(nodes).for_each(|wait| wait.end = wait.end.min(Instant::now()));
+    /// Returns those of the `suspects` that the cluster may still regard as up.
+    fn awaited(&self, suspects: &BTreeSet<Uuid>) -> BTreeSet<Uuid> {
+        let is_awaited = |id: &Uuid| self.0.get(id).is_none_or(|wait| !wait.has_ended);
+        suspects.iter().copied().filter(is_awaited).collect()
     }
 
     /// Returns `true` only once for each wait.
     fn should_log(&mut self, nodes: &BTreeSet<Uuid>) -> bool {
-        let is_news = |wait: &mut Wait| !std::mem::replace(&mut wait.is_logged, true);
-        self.of(nodes).map(is_news).filter(|is_news| *is_news).count() > 0
+        let mut is_news = false;
+        for (_, wait) in self.0.iter_mut().filter(|(id, _)| nodes.contains(id)) {
+            is_news |= !std::mem::replace(&mut wait.is_logged, true);
+        }
+        is_news
     }
 }
 
@@ -104,37 +114,33 @@ impl Guard {
         }
     }
 
-    /// Logs the wait once, and returns an error that names the suspects.
+    /// Logs a wait once, and returns an error that names the awaited nodes. A failure counts as an
+    /// outage only when no wait explains it.
     fn report_wait(&self, protocol: &Protocol, survey: &Survey, cause: StoreError) -> StoreError {
-        let silent = self.latest_poll().map(|poll| poll.silent_addresses).unwrap_or_default();
-        let end = self.with_waits(|waits| waits.end(&survey.suspects));
-        let nodes = if end.is_some() {
-            silent.join(", ")
-        } else {
-            survey.suspects.iter().map(Uuid::to_string).collect::<Vec<_>>().join(", ")
-        };
-
-        if self.with_waits(|waits| waits.should_log(&survey.suspects)) {
+        let awaited = self.with_waits(|waits| waits.awaited(&survey.suspects));
+        let nodes = self.latest_poll().unwrap_or_default().describe(&awaited);
+        if self.with_waits(|waits| waits.should_log(&awaited)) {
             tracing::warn!(
                 target: "lamport_seq::watermarks", nodes, wait_seconds = USUAL_DETECTION.as_secs(),
                 "waiting until the cluster regards a replica that does not respond as down"
             );
         }
-        if nodes.is_empty() {
-            return cause;
-        }
 
-        let message = format!(
-            "no IDs were reserved, because the cluster does not regard {nodes} as down, and a read \
-             from all replicas has failed"
-        );
-        let error = StoreError::new(StoreErrorKind::NotApplied, message).with_source(cause);
-        let error = error.with_hint("retry later. If that node is running but stalled, stop it");
-        if end.is_none_or(|end| end <= Instant::now()) {
+        let error = if awaited.is_empty() { cause } else { not_down(&nodes, cause) };
+        if self.with_waits(|waits| waits.end(&awaited)).is_none_or(|end| end <= Instant::now()) {
             protocol.outage.failed(&error, &protocol.state);
         }
         error
     }
+}
+
+fn not_down(nodes: &str, cause: StoreError) -> StoreError {
+    let message = format!(
+        "no IDs were reserved, because a read from all replicas has failed, and the cluster does \
+         not regard {nodes} as down"
+    );
+    let error = StoreError::new(StoreErrorKind::NotApplied, message).with_source(cause);
+    error.with_hint("retry later; if that node is running but stalled, stop it")
 }
 
 /// Returns the states of the row that the replicas have.

@@ -21,7 +21,7 @@ pub struct Nodes {
     /// Why this poll cannot show restarts. It may then lack nodes.
     pub refusal: Option<StoreError>,
     /// The advertised addresses of the silent nodes, as far as they are known.
-    pub silent_addresses: Vec<String>,
+    pub silent_addresses: BTreeMap<Uuid, String>,
     /// The silent nodes that the next poll must ask the cluster about. The caller sets this before
     /// it passes these results to that poll.
     pub doubted: BTreeSet<Uuid>,
@@ -58,6 +58,14 @@ impl Nodes {
 
     pub(crate) fn silent_ids(&self) -> BTreeSet<Uuid> {
         self.all.keys().copied().filter(|id| self.is_silent(*id)).collect()
+    }
+
+    /// Lists the silent ones of `ids` by their addresses, and the others by their host IDs.
+    pub(crate) fn describe(&self, ids: &BTreeSet<Uuid>) -> String {
+        let name = |id| self.silent_addresses.get(id).cloned().unwrap_or_else(|| id.to_string());
+        let mut names: Vec<_> = ids.iter().map(name).collect();
+        names.sort();
+        names.join(", ")
     }
 
     /// Returns the nodes that have responded.

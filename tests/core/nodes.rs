@@ -59,7 +59,11 @@ impl Interceptor for Cluster {
             let all = (state.first_host_id..).map(Uuid::from_u128).zip(statuses).collect();
             let replicas = state.started.len();
             let silent = (0..replicas).filter(|node| state.started[*node].is_none());
-            let silent_addresses = silent.map(|node| format!("db{node}:9042")).collect();
+            let silent_addresses = silent
+                .map(|node| {
+                    (Uuid::from_u128(state.first_host_id + node as u128), format!("db{node}:9042"))
+                })
+                .collect();
             Nodes { replicas, all, silent_addresses, silence: state.silence, ..Nodes::default() }
         }))
     }

@@ -16,8 +16,9 @@ use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT, Pass};
 use crate::error::Error;
 use crate::evidence::{Kind, name_of};
 use crate::runtime::concurrent::{join_all, try_join_limited};
-use crate::store::{Level, Nodes, Partition, ReplicaRead, Replicas, Reply, StoreError};
-use crate::store::{StoreErrorKind, StoreFuture};
+use crate::store::{
+    Level, Nodes, Partition, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind, StoreFuture,
+};
 use crate::values::SequenceName;
 
 /// The longest pause after a pass has failed.
@@ -41,7 +42,7 @@ impl Worker {
             self.make_pass(&pass).await;
             if self.guard.due_pass().is_some() {
                 self.guard.end_recording();
-                sleep(pause).await;
+                self.await_other_nodes(&pass.nodes, pause).await;
                 pause = MAX_PAUSE.min(2 * pause);
             }
         }
@@ -71,6 +72,15 @@ impl Worker {
                     self.make_pass(&pass).await;
                 }
             }
+        }
+    }
+
+    /// Waits until a node has left or returned since the poll `nodes`, but no longer than `pause`.
+    async fn await_other_nodes(&self, nodes: &Nodes, pause: Duration) {
+        let end = Instant::now() + pause;
+        let is_unchanged = |latest: Nodes| !latest.differ_from(nodes);
+        while Instant::now() < end && self.guard.latest_poll().is_some_and(is_unchanged) {
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -185,19 +195,25 @@ async fn require(
 
 /// Returns whether a silent node answers a read at `ALL`. The row need not exist.
 async fn is_serving(replicas: &dyn Replicas, nodes: &Nodes, id: Uuid) -> bool {
-    let depends_on_node = |name: &SequenceName| {
-        let holders = nodes.replicas_of(Partition::Row, name);
-        holders.iter().filter(|holder| nodes.is_silent(**holder)).eq([&id])
-    };
-    let has_replica_set = match &nodes.ring {
-        Some(ring) => ring.replica_sets().any(|(set, _)| set & &nodes.silent_ids() == [id].into()),
-        None => nodes.silent_ids().len() == 1,
-    };
-
-    let mut names = (0..PROBE_NAMES).flat_map(|number| SequenceName::new(format!("probe{number}")));
-    let Some(name) = has_replica_set.then(|| names.find(depends_on_node)).flatten() else {
-        return false;
-    };
+    let Some(name) = probe_name(nodes, id) else { return false };
     let read = ReplicaRead { partition: Partition::Row, level: Level::All, coordinator: None };
     require(replicas, &name, read, Instant::now() + POLL_TIMEOUT).await.is_ok()
+}
+
+/// Returns the name of a row of which this node is the only silent replica.
+fn probe_name(nodes: &Nodes, id: Uuid) -> Option<SequenceName> {
+    let silent = nodes.silent_ids();
+    let depends_on_node = |replicas: &BTreeSet<Uuid>| replicas.intersection(&silent).eq([&id]);
+
+    // While most of the cluster is down, no name would do.
+    let exists = match &nodes.ring {
+        Some(ring) => ring.replica_sets().any(|(replicas, _)| depends_on_node(replicas)),
+        None => silent.len() == 1,
+    };
+    if !exists {
+        return None;
+    }
+
+    let mut names = (0..PROBE_NAMES).flat_map(|number| SequenceName::new(format!("probe{number}")));
+    names.find(|name| depends_on_node(&nodes.replicas_of(Partition::Row, name)))
 }

@@ -62,8 +62,8 @@ impl CqlStore {
         nodes.refusal = self.use_recorded_period(&mut nodes, &denied, deadline).await.err();
 
         let silent = topology.targets().filter(|node| nodes.is_silent(node.host_id));
-        nodes.silent_addresses = silent.map(|node| node.address.to_string()).collect();
-        nodes.silent_addresses.sort();
+        nodes.silent_addresses =
+            silent.map(|node| (node.host_id, node.address.to_string())).collect();
         nodes.silence = topology.explain_silence(&nodes, &previous.doubted, deadline).await;
 
         // If no node reports its status, a permanent error means that this cluster cannot be

@@ -119,7 +119,9 @@ impl State {
             replicas: self.replicas,
             all,
             ring: self.ring.clone(),
-            silent_addresses: silent.map(|node| format!("db{node}:9042")).collect(),
+            silent_addresses: silent
+                .map(|node| (self.host_ids[node], format!("db{node}:9042")))
+                .collect(),
             silence,
             ..Nodes::default()
         }
