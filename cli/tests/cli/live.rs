@@ -273,12 +273,12 @@ fn live_init_is_idempotent() {
     assert!(applied.contains("\nnote: next, "), "{applied}");
     assert_snapshot!(live.init(&[]), @"
     --- exit 0
-    note: the schema is up to date; nothing was changed
+    note: the schema is up to date
     ");
     assert_snapshot!(live.init(&["--rf", &replicas().to_string(), "--json"]), @r#"
     --- exit 0
     {"note":"keyspace [KEYSPACE] already exists; its replication is unchanged"}
-    {"note":"the schema is up to date; nothing was changed"}
+    {"note":"the schema is up to date"}
     "#);
     assert_snapshot!(live.run(&["list"]), @"");
 }
