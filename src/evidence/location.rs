@@ -304,7 +304,12 @@ impl Location {
             return Err(error.context(StoreErrorKind::Refused, &context));
         }
 
-        *lock(self.failures.resume_at(operation)) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
+        // A node that was down during `lseq init` briefly rejects requests to a cluster's table.
+        // The next request can go to another node, and must not be left out.
+        if !self.requires_writes {
+            let resume = Instant::now() + PAUSE_AFTER_REJECTION;
+            *lock(self.failures.resume_at(operation)) = Some(resume);
+        }
         if self.is_first_warning() {
             let hint = error.hint().unwrap_or_default();
             // `lseq` shows this target even without `-v`.

@@ -138,7 +138,8 @@ impl Worker {
             let is_absent = |id: &Uuid| pass.nodes.is_silent(*id) && !pass.is_early_for(*id);
             let level = if holders.iter().any(is_absent) { Level::Quorum } else { Level::All };
             let read = ReplicaRead { partition, level, coordinator: None };
-            self.read(&|until| Box::pin(require(replicas, name, read, until))).await?;
+            // Any failure counts. A node that has just returned may not know the table yet.
+            self.catalog().retry(&|until| Box::pin(require(replicas, name, read, until))).await?;
         }
 
         // A new replica may also lack data that has long been on the disks of the others.
@@ -161,19 +162,11 @@ impl Worker {
         nodes: &Nodes,
         request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
     ) -> Result<T, Error> {
-        if nodes.silent_ids().is_empty() {
-            return self.read(request).await;
+        if !nodes.silent_ids().is_empty() {
+            return Ok(request(Instant::now() + POLL_TIMEOUT).await.unwrap_or_default());
         }
-        Ok(request(Instant::now() + POLL_TIMEOUT).await.unwrap_or_default())
-    }
-
-    /// Retries a read. No retry helps with a corrupt row or a missing table, and reservations
-    /// report those themselves.
-    async fn read<'a, T: Default>(
-        &self,
-        request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
-    ) -> Result<T, Error> {
         match self.catalog().retry(&|until| request(until)).await {
+            // No retry helps with a corrupt row, and reservations report that themselves.
             Err(error) if !error.is_retryable() && !error.is_unknown() => Ok(T::default()),
             result => result,
         }

@@ -61,6 +61,7 @@ pub(super) enum Schema {
     Complete,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent faults")]
 pub(super) struct State {
     pub(super) tables: Vec<Tables>,
     /// The start time of each node that is up.
@@ -75,6 +76,9 @@ pub(super) struct State {
     pub(super) regarded_as_down: BTreeMap<usize, usize>,
     /// Makes any coordinator that a client has not chosen regard some replica as down.
     pub(super) fails_at_all: bool,
+    /// These imitate a coordinator that does not know the tables yet.
+    pub(super) rejects_replica_reads: bool,
+    pub(super) rejects_next_watermark_read: bool,
     /// If unset, every node holds all rows.
     pub(super) ring: Option<Arc<Ring>>,
     pub(super) replicas: usize,
@@ -195,6 +199,8 @@ impl Cluster {
             removed: BTreeSet::new(),
             regarded_as_down: BTreeMap::new(),
             fails_at_all: false,
+            rejects_replica_reads: false,
+            rejects_next_watermark_read: false,
             swap_delay: None,
             replay: None,
             conflicts: 0,
@@ -234,7 +240,7 @@ impl Cluster {
 
     fn require(&self, schema: Schema) -> StoreResult<()> {
         if self.state().schema < schema {
-            return Err(StoreError::new(StoreErrorKind::Refused, "a table does not exist"));
+            return Err(missing_table());
         }
         Ok(())
     }
@@ -298,6 +304,10 @@ impl Cluster {
         }
         Ok(())
     }
+}
+
+fn missing_table() -> StoreError {
+    StoreError::new(StoreErrorKind::Refused, "a table does not exist")
 }
 
 fn no_response() -> StoreError {
@@ -500,6 +510,9 @@ impl Replicas for Cluster {
         deadline: Instant,
     ) -> StoreFuture<'a, Reply> {
         Box::pin(async move {
+            if self.state().rejects_replica_reads {
+                return Err(missing_table());
+            }
             let key = key_of(read.partition, name);
             let Some(mut request) = self.request_through(read, &key, deadline).await? else {
                 return Ok(Reply::Unavailable);
@@ -571,6 +584,9 @@ impl WatermarkStore for Cluster {
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
+            if scope.is_empty() && std::mem::take(&mut self.state().rejects_next_watermark_read) {
+                return Err(missing_table());
+            }
             let key = partition(scope, name);
             Ok(self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
                 scope,

@@ -311,6 +311,29 @@ async fn s38_a_second_failure_before_the_pass_makes_the_row_skip() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s38_a_rejected_read_completes_no_pass() {
+    let (large, text) = Large::with_missed_write().await;
+    large.crash(&[CRASHED]).await;
+    large.cluster.state().rejects_replica_reads = true;
+
+    assert!(large.alloc(&text).await.is_err());
+    assert!(!large.has_recorded(CRASHED));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_one_rejected_read_does_not_pause_the_reads_of_the_watermarks() {
+    let large = Large::start(3, 3).await;
+    let text = large.create_on(0, Definition::default()).await;
+    let (_client, sequences) = large.serve(large.cluster.connect(), &[&text]).await;
+    large.cluster.state().rejects_next_watermark_read = true;
+
+    for id in 1..=5 {
+        sleep(SECOND).await;
+        assert_eq!(reserve(&sequences[0]).await.unwrap(), id);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn s38_a_replaced_node_is_repaired_before_its_ring_is_recorded() {
     let large = Large::start(3, 3).await;
     let other = large.create_on(0, Definition::default()).await;
