@@ -414,6 +414,9 @@ async fn s38_an_early_pass_does_not_excuse_nodes_that_have_crashed_together() {
         }
         sleep(10 * SECOND).await;
         large.reveal();
+
+        // The server must decide first, because a new client would skip in any case.
+        sleep(MINUTE).await;
         assert_eq!(large.skips(&text).await, 1);
     }
 }
