@@ -61,7 +61,8 @@ impl Replicas for SimulatedConnection {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        let (scope, name) = (scope.to_owned(), name.clone());
+        let scope = scope.to_owned();
+        let name = name.clone();
         Box::pin(self.require_all(self.call(deadline, |servers| async move {
             servers.memory.read_watermarks(&scope, &name, Instant::now()).await
         })))

@@ -434,9 +434,14 @@ async fn s38_an_early_pass_does_not_count_for_a_later_start() {
     large.miss_write(&text, 1).await;
     large.lose_power(&[CRASHED]);
     large.cluster.state().unseen.clear();
+    large.cluster.state().fails_at_all = true;
     large.crash(&[CRASHED]).await;
-    sleep(10 * SECOND).await;
+    sleep(6 * SECOND).await;
+    assert!(!large.has_recorded(CRASHED));
 
+    large.cluster.state().fails_at_all = false;
+    sleep(MINUTE).await;
+    assert!(large.has_recorded(CRASHED));
     assert_eq!(large.value_on(LAGGING, &text), 1);
 }
 
