@@ -259,15 +259,21 @@ fn judge(
         for (name, _) in mutations.iter().filter(|(_, by)| *by == suite) {
             interrupt::check()?;
             let began = Instant::now();
-            let failure = run(Some(name), suite, seeds).with_context(|| (*name).to_owned())?;
+            let failure = run(Some(name), suite, seeds);
+            interrupt::check()?;
             let took = began.elapsed().as_secs();
             match failure {
-                Some(Failure { description, seed }) => {
+                Ok(Some(Failure { description, seed })) => {
                     out::result(format_args!("{name:36} caught in {took:>3} s: {description}"));
                     last_seed = last_seed.max(seed.unwrap_or_default());
                 }
-                None => {
+                Ok(None) => {
                     out::result(format_args!("{name:36} SURVIVED after {took} s"));
+                    survivors.push(*name);
+                }
+                // One outdated patch must not end a run that takes an hour.
+                Err(error) => {
+                    out::result(format_args!("{name:36} NOT RUN: {error:#}"));
                     survivors.push(*name);
                 }
             }

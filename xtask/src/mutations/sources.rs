@@ -51,9 +51,9 @@ impl Sources {
         work: impl FnOnce(&Self) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         apply(&self.dir, bug, &[])?;
-        let result = work(self)?;
+        let result = work(self);
         apply(&self.dir, bug, &["--reverse"])?;
-        Ok(result)
+        result
     }
 
     /// Returns a Cargo command for the copy.
