@@ -29,8 +29,8 @@ pub async fn await_skip(catalog: &Catalog) -> Result<Duration, Error> {
     Ok(enter(catalog).await?.delay())
 }
 
-/// Waits for the skip of a sequence that a command is about to reserve from, and briefly for the
-/// others. A command that exits before they have skipped leaves them to the next client.
+/// Waits for the skip of a sequence that a command is about to reserve from, and until the
+/// others are written. A later client finds those on disk, and records that all have skipped.
 pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     if catalog.store.locations().has_nodes() {
         // This also covers the checks for reading, so the declaration is read once.
@@ -73,6 +73,14 @@ pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Er
         }
         entered => entered,
     }
+}
+
+/// Waits until all replicas of a name can say whether they have it, or are known to be down (S42).
+/// The wait does not count toward the timeout.
+#[boxed]
+pub(super) async fn await_replicas(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    let Some(recovery) = catalog.store.protection().crash_recovery() else { return Ok(()) };
+    recovery.await_replicas(&catalog.operation(name).await?.protocol).await
 }
 
 impl Admission {

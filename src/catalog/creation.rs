@@ -159,6 +159,7 @@ impl Creation {
 
     /// Fails if [`write`](Self::write) would refuse the name. Creates nothing.
     async fn check(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+        admission::await_replicas(catalog, name).await?;
         match catalog.get(name).await {
             // For a sequence that exists, a write only compares it with the request.
             Ok(_) => return self.write(catalog, name).await.map(drop),
@@ -178,6 +179,7 @@ impl Creation {
 
     #[boxed]
     async fn write(self, catalog: &Catalog, name: &SequenceName) -> Result<Created, Error> {
+        admission::await_replicas(catalog, name).await?;
         let created = if self.is_per_key {
             per_key::create(catalog, name, self.definition).await?
         } else {

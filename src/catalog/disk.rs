@@ -18,15 +18,17 @@ use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), Error> {
     let Some(before) = poll(catalog, &Nodes::default()).await? else { return Ok(()) };
 
-    // By default, a node lets its last sync become one and a half periods old.
     let periods = before.all.values().flatten().map(|node| node.plain_sync_period);
-    let time = periods.max().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD) * 3 / 2;
+    let time = NodeStatus::sync_time(periods.max().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD));
     if time.is_zero() {
         return Ok(());
     }
 
     log_wait(time);
+    let written = Instant::now();
     sleep(time).await;
+    let confirmed = catalog.with_journal(|journal| journal.confirm_on_disk(written)).await;
+    confirmed.map_err(Error::after_change)?;
 
     let elapsed = began.elapsed();
     let after = poll(catalog, &before).await?.unwrap_or_default();

@@ -227,7 +227,7 @@ impl Reconciliation {
     /// Returns whether to repeat a request after `error`. First waits for the end of an
     /// outage, during which a failure does not count as one of the request's `attempts`.
     async fn may_repeat(&self, error: Option<&Error>, attempts: &mut u32) -> bool {
-        let is_transient = error.is_some_and(|error| error.is_retryable() || error.is_unknown());
+        let is_transient = error.is_some_and(Error::is_transient);
         let Some(store) = self.monitored.as_ref().filter(|_| is_transient) else { return false };
 
         *attempts += u32::from(store.outage().is_none());
@@ -278,7 +278,7 @@ impl Reconciliation {
         };
 
         let mut failures = lock(&self.failures);
-        failures.timeouts += usize::from(error.is_retryable() || error.is_unknown());
+        failures.timeouts += usize::from(error.is_transient());
         if failures.timeouts >= MAX_TIMEOUTS {
             return Err(error);
         }

@@ -52,7 +52,7 @@ async fn examine(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     let fresh = catalog.on_fresh_handle();
 
     let outcome = match repair_or_stop(&fresh, name).await {
-        Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+        Err(error) if error.is_transient() => return Err(error),
         Err(error) => Outcome::NeedsOperator(error.to_string()),
         Ok(outcome) => outcome,
     };

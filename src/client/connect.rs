@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::background::Declared;
 use crate::error::{Error, invalid};
-use crate::evidence::WatermarkOptions;
+use crate::evidence::{Locations, WatermarkOptions};
 use crate::protocol::handle::{IdColumns, StoreHandle};
 use crate::runtime::{Clock, OsClock, TIMEOUT, deadline};
 use crate::store::Store;
@@ -48,7 +48,7 @@ impl StoreHandle {
 /// Creates a handle that follows whichever protection its store declares.
 fn with_protections(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> StoreHandle {
     let options = WatermarkOptions::default();
-    StoreHandle::build(store, clock, options, IdColumns::default(), Declared::boxed)
+    StoreHandle::build(Locations::new(store, options), clock, IdColumns::default(), Declared::boxed)
 }
 
 /// Returns a builder that connects to the store at `url` when awaited. It reads no settings, so the

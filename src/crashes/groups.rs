@@ -27,6 +27,8 @@ pub(crate) enum Extent {
 pub(crate) struct Group<'a> {
     pub(crate) nodes: Cow<'a, BTreeSet<Uuid>>,
     pub(crate) limit: usize,
+    /// How many restarts count as a possible loss beside any node that is down.
+    pub(crate) overlap: usize,
     /// The rows that must skip after a possible loss.
     pub(crate) rows: Rows,
 }
@@ -42,19 +44,23 @@ impl Extent {
     /// Returns a group for each replica set, or a single one if any two nodes may share rows.
     pub(crate) fn groups(self, nodes: &Nodes) -> Vec<Group<'_>> {
         let limit = nodes.store_wide_limit();
+        let overlap = 1;
         let rows = Rows::all();
         let Some(ring) = nodes.ring.as_ref().filter(|_| self != Self::Cluster) else {
             let nodes = Cow::Owned(nodes.all.keys().copied().collect());
-            return vec![Group { nodes, limit, rows }];
+            return vec![Group { nodes, limit, overlap, rows }];
         };
 
         let groups = ring.replica_sets().map(|(replicas, held)| {
             let nodes = Cow::Borrowed(replicas);
             match self {
-                Self::Cluster | Self::Store => Group { nodes, limit, rows: rows.clone() },
-                Self::Replicas => {
-                    Group { nodes, limit: limit_of(replicas.len()), rows: held.clone() }
-                }
+                Self::Cluster | Self::Store => Group { nodes, limit, overlap, rows: rows.clone() },
+                Self::Replicas => Group {
+                    nodes,
+                    limit: limit_of(replicas.len()),
+                    overlap: quorum_overlap(replicas.len()),
+                    rows: held.clone(),
+                },
             }
         });
         groups.collect()
@@ -68,6 +74,11 @@ impl Extent {
 /// make every restart a possible loss.
 fn limit_of(replicas: usize) -> usize {
     if replicas < 2 { 1 } else { (replicas / 2).max(2) }
+}
+
+/// Returns how many replicas any two quorums share. If that many lose a write, a quorum can lack it.
+pub(super) fn quorum_overlap(replicas: usize) -> usize {
+    2 - replicas % 2
 }
 
 #[cfg(test)]

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::Clocks;
 use crate::store::{NodeStatus, Ring, Rows, Token};
 use crate::values::SequenceName;
 
-/// The rows that may have lost writes, and when their latest loss ended, on a node's clock.
+/// The rows that may have lost writes, and when their latest loss ended, on the fastest clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LostRows(BTreeMap<Rows, i64>);
 
@@ -56,12 +57,16 @@ impl Era {
 pub(crate) struct Losses {
     pub(crate) count: u64,
     pub(crate) era: Era,
-    /// When the latest one ended, on a node's clock.
+    /// When the latest one ended, on the fastest clock.
     pub(crate) at: i64,
     /// The nodes since then.
     pub(crate) nodes: BTreeMap<Uuid, NodeStatus>,
     /// Those of them whose start times must not be recorded before a pass (S38).
     pub(crate) unrepaired: BTreeSet<Uuid>,
+    /// Those of them that were new at one of the losses.
+    pub(crate) new_nodes: BTreeSet<Uuid>,
+    /// Their clocks in the latest view.
+    pub(crate) clocks: Clocks,
     /// Whether no row can have had a further loss.
     pub(crate) is_complete: bool,
     /// The checksum of the ring in which that was established, unless the journal has it already.
@@ -85,7 +90,7 @@ impl Losses {
 
     /// Returns the time that identifies a skip for these losses. No client's clock affects it.
     pub(crate) fn time_of_skip(&self) -> i64 {
-        self.nodes.values().map(|node| node.started).fold(self.at, i64::max)
+        self.clocks.time_of_skip(self.at)
     }
 
     /// Returns whether a skip with this time was made after the latest loss.

@@ -45,9 +45,7 @@ impl EarlyPass {
     /// Returns whether the pass began after the start in a `status` that has arrived by `now`. This
     /// compares no two clocks, only durations.
     pub(super) fn follows(&self, status: &NodeStatus, now: Duration) -> bool {
-        // Both of the node's times are rounded down.
-        let least_uptime = u64::try_from(status.seen - status.started - 1).unwrap_or(0);
-        now.saturating_sub(self.began) < Duration::from_secs(least_uptime)
+        now.saturating_sub(self.began) < status.least_uptime()
     }
 }
 

@@ -16,6 +16,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::MIN_RESTART;
+use super::clocks::Clocks;
 use super::groups::{Extent, Group};
 use super::losses::LostRows;
 use super::passes::EarlyPass;
@@ -30,6 +31,8 @@ pub(crate) struct Finding {
     pub(crate) lost: LostRows,
     /// The rows for which too few nodes have responded to rule out any other loss.
     pub(crate) unwatched: BTreeSet<Rows>,
+    /// The nodes that no pass has repaired since they were first seen.
+    pub(crate) new_nodes: BTreeSet<Uuid>,
 }
 
 /// What a client knows about the nodes. Durations are times on the client's clock.
@@ -43,6 +46,8 @@ pub(crate) struct Restarts {
     pub(crate) ring: Option<Arc<Ring>>,
     /// The checksum of a ring such that all restarts in earlier rings have been dealt with.
     pub(crate) recorded_ring: Option<Uuid>,
+    /// Whether the next poll may show several replacements at once, because no client has seen them.
+    pub(crate) has_departed_nodes: bool,
     /// Whether some unwatched rows would skip and continue if the silent nodes stayed down.
     pub(crate) can_skip_silent_nodes: bool,
     pub(super) starts: Starts,
@@ -75,7 +80,11 @@ impl Restarts {
         let groups = self.extent.groups(nodes);
         self.update(nodes, &groups, requested, arrived);
 
+        let new_nodes = self.starts.new_nodes();
         let mut lost = LostRows::default();
+        if std::mem::take(&mut self.has_departed_nodes) {
+            self.starts.compare_new(nodes, &mut lost);
+        }
         // The nodes that were down together with this one may have left the cluster since, and the
         // rows may have had fewer replicas.
         if let Some(time) = self.starts.latest_restart().filter(|_| self.has_other_ring()) {
@@ -108,7 +117,7 @@ impl Restarts {
         self.doubted = self.in_doubt(&hidden);
         unwatched.extend(self.starts.undecided().cloned());
         unwatched.extend(self.known.is_empty().then(Rows::all));
-        Finding { lost, unwatched }
+        Finding { lost, unwatched, new_nodes }
     }
 
     /// Returns whether the known nodes include a restart that may yet count as a loss for this row,
@@ -197,13 +206,14 @@ impl Restarts {
         // A restart is harmless if all nodes sync every write. That must hold both before and after
         // it, because a restart can change the setting.
         let can_lose = could_lose || self.may_lose();
+        let clocks = Clocks::of(nodes);
         for (id, status) in nodes.responses() {
             let early_pass = self.early_passes.remove(&id);
             if !can_lose || before.get(&id).is_some_and(|old| old.started == status.started) {
                 continue;
             }
 
-            self.starts.open(id, status.started, groups, |id| before.contains_key(id));
+            self.starts.open(id, clocks.start_of(status), groups, |id| before.contains_key(id));
             // After a change of the ring, a node that has crashed too may be gone.
             let counts =
                 |pass: &EarlyPass| pass.follows(&status, arrived) && !self.has_other_ring();

@@ -19,6 +19,9 @@ struct Risk {
     partners: BTreeSet<Uuid>,
     /// How many partners must be down too to reach the group's limit.
     needed: usize,
+    /// How many partners must have started too for any one that is down to be enough. Without that
+    /// one, no read is sure to reach the last holder of a write.
+    needed_beside_silent: usize,
     rows: Rows,
     /// The silent partners, if the limit is reached in case they are down.
     doubted: BTreeSet<Uuid>,
@@ -26,7 +29,7 @@ struct Risk {
 
 #[derive(Debug)]
 struct Start {
-    /// The start time, on the node's clock.
+    /// The start time, on the fastest clock.
     time: i64,
     /// Whether the node was unknown until then.
     is_new: bool,
@@ -56,6 +59,7 @@ impl Starts {
         let risks = groups.iter().filter(is_at_risk).map(|group| Risk {
             partners: group.nodes.iter().copied().filter(is_partner).collect(),
             needed: group.limit - 1,
+            needed_beside_silent: group.overlap - 1,
             rows: group.rows.clone(),
             doubted: BTreeSet::new(),
         });
@@ -65,8 +69,14 @@ impl Starts {
     /// Closes a node's start for the groups that a pass has repaired. It could rely only on the
     /// `steady` partners to have their writes.
     pub(super) fn repair(&mut self, id: Uuid, steady: &BTreeSet<Uuid>) {
+        let started = self.nodes();
+        let remains = |risk: &Risk| {
+            let unsteady = risk.partners.difference(steady).count();
+            let restarts = risk.partners.intersection(&started).count();
+            unsteady >= risk.needed || (unsteady > 0 && restarts >= risk.needed_beside_silent)
+        };
         if let Some(start) = self.0.get_mut(&id) {
-            start.risks.retain(|risk| risk.partners.difference(steady).count() >= risk.needed);
+            start.risks.retain(remains);
         }
         self.0.retain(|_, start| !start.risks.is_empty());
     }
@@ -94,7 +104,9 @@ impl Starts {
 
                 if down.len() >= risk.needed {
                     lost.add(&risk.rows, start.time);
-                } else if down.len() + risk.doubted.len() < risk.needed {
+                } else if down.len() + risk.doubted.len() < risk.needed
+                    && down.len() < risk.needed_beside_silent
+                {
                     risk.doubted.clear();
                 }
             }
@@ -138,6 +150,23 @@ impl Starts {
     /// Returns the nodes with an open start.
     pub(super) fn nodes(&self) -> BTreeSet<Uuid> {
         self.0.keys().copied().collect()
+    }
+
+    /// Returns those of them that were unknown until their start.
+    pub(super) fn new_nodes(&self) -> BTreeSet<Uuid> {
+        self.0.iter().filter(|(_, start)| start.is_new).map(|(id, _)| *id).collect()
+    }
+
+    /// Adds the rows to `lost` of whose replicas a quorum are new. They may have replaced every
+    /// holder of a write.
+    pub(super) fn compare_new(&self, nodes: &Nodes, lost: &mut LostRows) {
+        let new = self.new_nodes();
+        for (replicas, rows) in nodes.ring.iter().flat_map(|ring| ring.replica_sets()) {
+            let times: Vec<_> = replicas.intersection(&new).map(|id| self.0[id].time).collect();
+            if 2 * times.len() > replicas.len() {
+                lost.add(rows, times.into_iter().fold(0, i64::max));
+            }
+        }
     }
 
     /// Returns the silent partners on which a possible loss depends.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use super::groups::quorum_overlap;
 use super::{MIN_RESTART, Restarts};
 use crate::store::{Hearing, Nodes, Partition};
 use crate::values::SequenceName;
@@ -19,16 +20,25 @@ pub(crate) struct Survey {
     /// The reads that must precede the attempt's write.
     pub(crate) hearings: Vec<Hearing>,
     pub(crate) suspects: BTreeSet<Uuid>,
-    /// The latest known start time of each replica whose restart would burn the attempt.
-    start_times: BTreeMap<Uuid, Option<i64>>,
+    /// The replicas of each partition whose restarts would burn the attempt.
+    watched: Vec<Watched>,
     /// When it was taken, on the client's clock.
     taken: Duration,
+}
+
+/// The replicas of one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Watched {
+    /// The latest known start time of each.
+    start_times: BTreeMap<Uuid, Option<i64>>,
+    /// How many of them must lose a write for a quorum to lack it.
+    overlap: usize,
 }
 
 impl Survey {
     /// Returns whether each replica of an `earlier` survey still has the same start time.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
-        self.start_times == earlier.start_times
+        self.watched == earlier.watched
     }
 }
 
@@ -47,10 +57,11 @@ impl Restarts {
 
         for partition in [Partition::Row, Partition::Watermarks] {
             let replicas = nodes.replicas_of(partition, name);
-            let count = if nodes.ring.is_some() { replicas.len() } else { nodes.replicas };
+            let count = nodes.replica_count(&replicas);
+            let overlap = quorum_overlap(count);
 
-            // Two quorums of an even number share two replicas, so one crash does no harm there.
-            let is_exposed = self.may_lose() && count >= 3 && count % 2 == 1;
+            // With fewer replicas, every quorum includes all of them.
+            let is_exposed = self.may_lose() && count >= 3;
             let silent = &replicas & &silent;
             let suspects = &silent | &(&replicas & &started);
             if is_exposed && partition == Partition::Row && 2 * silent.len() > replicas.len() {
@@ -59,9 +70,10 @@ impl Restarts {
 
             if is_exposed {
                 let start_time = |id| self.known.get(id).map(|status| status.started);
-                survey.start_times.extend(replicas.iter().map(|id| (*id, start_time(id))));
+                let start_times = replicas.iter().map(|id| (*id, start_time(id))).collect();
+                survey.watched.push(Watched { start_times, overlap });
             }
-            if (is_exposed && !suspects.is_empty()) || self.is_ring_unread() {
+            if (is_exposed && suspects.len() >= overlap) || self.is_ring_unread() {
                 // A start remains open beside a silent replica only if it cannot lose this row.
                 let dispensable = if silent.is_empty() { &suspects } else { &silent };
                 survey.hearings.push(Hearing::new(partition, &replicas, dispensable));
@@ -71,13 +83,17 @@ impl Restarts {
         Some(survey)
     }
 
-    /// Returns whether no replica can have crashed and served again between `survey` and `now`.
+    /// Returns whether too few replicas to lose a write can have crashed and served again between
+    /// `survey` and `now`.
     pub(crate) fn is_uninterrupted(&self, survey: &Survey, now: Duration) -> bool {
         // The attempt does not rely on a suspect, unless that has had time to restart once more.
         let is_recent = now.saturating_sub(survey.taken) < MIN_RESTART;
-        survey.start_times.iter().all(|(id, started)| {
+        let is_steady = |(id, started): &(&Uuid, &Option<i64>)| {
             (is_recent && survey.suspects.contains(id))
-                || started.is_some_and(|started| self.has_run(*id, started, now))
+                || started.is_some_and(|started| self.has_run(**id, started, now))
+        };
+        survey.watched.iter().all(|Watched { start_times, overlap }| {
+            start_times.iter().filter(|replica| !is_steady(replica)).count() < *overlap
         })
     }
 }

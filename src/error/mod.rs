@@ -402,6 +402,11 @@ impl Error {
         }
     }
 
+    /// Returns whether another attempt may succeed, even if this one has changed something.
+    pub(crate) fn is_transient(&self) -> bool {
+        self.is_retryable() || self.is_unknown()
+    }
+
     /// Returns whether the sequence has too few IDs left for the request.
     pub fn is_exhausted(&self) -> bool {
         matches!(self, Self::Exhausted { .. })

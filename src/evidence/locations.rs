@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::Instances;
 use super::declaration::{Access, Declaration, Declared};
-use super::journal::StoredNodes;
+use super::journal::{StoredNodes, UnsyncedEntries};
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
@@ -63,6 +63,8 @@ pub(crate) struct Locations {
     pub(super) declared: Mutex<Declared>,
     pub(super) server_in_use: Mutex<ServerInUse>,
     pub(super) stored_nodes: Mutex<StoredNodes>,
+    /// Shared with the [renewed](Self::renew) locations, through which one operation also writes.
+    pub(super) unsynced_entries: Arc<UnsyncedEntries>,
     /// Replaces the store's declaration, for the operator who is changing it (S34).
     pub(crate) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
@@ -95,9 +97,16 @@ impl Locations {
             declared: Mutex::default(),
             server_in_use: Mutex::default(),
             stored_nodes: Mutex::default(),
+            unsynced_entries: Arc::default(),
             last_raised: Mutex::default(),
             scheduled: Mutex::default(),
         }
+    }
+
+    /// Returns other locations of the same store.
+    pub(crate) fn renew(&self, options: WatermarkOptions) -> Self {
+        let unsynced_entries = self.unsynced_entries.clone();
+        Self { unsynced_entries, ..Self::new(self.store.clone(), options) }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {

@@ -33,6 +33,11 @@ impl WaitPolicy {
         }
     }
 
+    /// Returns `time`, unless the caller stops waiting before that.
+    pub(super) fn limit(self, time: Instant) -> Instant {
+        if let Self::Until(deadline) = self { deadline.min(time) } else { time }
+    }
+
     fn is_over(self) -> bool {
         matches!(self, Self::Until(deadline) if deadline <= Instant::now())
     }
@@ -66,7 +71,7 @@ impl Contender {
         for tried in 0.. {
             let at = (start + tried) % count;
             let Candidate { target, liveness } = &mut candidates[at];
-            let holder = match self.try_acquire(target, policy.deadline()).await {
+            let holder = match self.try_acquire(target, policy).await {
                 Ok(Acquisition::Granted(lease)) => return Ok((at, lease)),
                 Ok(Acquisition::Held(holder)) => holder,
                 Err(error) if policy.tolerates(&error) => {

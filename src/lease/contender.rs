@@ -5,12 +5,16 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use futures_util::future::{OptionFuture, join};
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
+use super::acquire::WaitPolicy;
+use super::lost_grant::{Clearance, unknown_holder, unusable};
 use super::renewal::Grant;
 use super::send::send;
 use super::{Lease, timing, token};
+use crate::crashes::MAX_DETECTION;
 use crate::error::{Error, StoreError, StoreErrorKind};
 use crate::protocol::handle::{LeaseObservation, StoreHandle};
 use crate::runtime::{self, Backoff, ClientRng, GRACE, TIMEOUT};
@@ -34,6 +38,8 @@ pub(super) struct Target {
     pub(super) name: SequenceName,
     /// Whether the next read must be linearizable.
     pub(super) is_linearizable: bool,
+    /// Whether the row has yet to be read.
+    is_first_read: bool,
     /// Attempts with an unknown outcome. If one is applied late, it has no active holder and this
     /// client can replace it immediately.
     in_doubt: Vec<(Uuid, StoreError)>,
@@ -67,7 +73,7 @@ enum Attempt {
 
 impl Target {
     pub(super) fn new(name: SequenceName) -> Self {
-        Self { name, is_linearizable: false, in_doubt: Vec::new() }
+        Self { name, is_linearizable: false, is_first_read: true, in_doubt: Vec::new() }
     }
 }
 
@@ -80,22 +86,45 @@ impl Contender {
     pub(super) async fn try_acquire(
         &self,
         target: &mut Target,
-        deadline: Instant,
+        policy: WaitPolicy,
     ) -> Result<Acquisition, Error> {
         let began = Instant::now();
+        let mut deadline = policy.deadline();
         let mut backoff = Backoff::default();
         loop {
-            let seen = self.poll_row(target, deadline).await?;
+            // A lease is usually free, and its grant then need not wait for the nodes' status.
+            let is_first = std::mem::take(&mut target.is_first_read);
+            let status = OptionFuture::from(is_first.then(|| self.store.recent_poll()));
+            let seen = join(self.poll_row(target, deadline), status).await.0?;
+
             let seen = match seen.map(|seen| self.check_available(target, seen)) {
                 Some(Err(holder)) => return Ok(Acquisition::Held(holder)),
                 Some(Ok(row)) => Some(row),
                 None => None,
             };
 
-            let last_error = match self.take(target, seen, deadline).await? {
-                Attempt::Granted(lease) => return Ok(Acquisition::Granted(lease)),
-                Attempt::NotApplied(last_error) => last_error,
-                Attempt::InDoubt(_) => None,
+            let last_error = match self.clear(&target.name, seen.as_ref(), deadline).await? {
+                Clearance::Wait(time) => {
+                    let until = self.now() + time;
+                    let holder = Holder { row: unknown_holder(), until, is_linearizable: true };
+                    return Ok(Acquisition::Held(holder));
+                }
+                Clearance::Retry(error) => {
+                    deadline = deadline.max(policy.limit(began + MAX_DETECTION));
+                    Some(error)
+                }
+                Clearance::Proceed(poll) => match self.take(target, seen, deadline).await? {
+                    Attempt::Granted(lease) => match poll {
+                        Some(poll) if !self.may_use(&lease, &poll).await => {
+                            // The next read would otherwise find this client as the holder.
+                            drop(timeout_at(deadline, lease.release()).await);
+                            Some(unusable())
+                        }
+                        _ => return Ok(Acquisition::Granted(lease)),
+                    },
+                    Attempt::NotApplied(last_error) => last_error,
+                    Attempt::InDoubt(_) => None,
+                },
             };
             if !backoff.wait(&self.rng, deadline).await {
                 return Err(self.timeout_error(target, last_error, began.elapsed()));

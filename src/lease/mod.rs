@@ -31,6 +31,7 @@ mod builder;
 mod contender;
 mod fence;
 mod info;
+mod lost_grant;
 mod quorum;
 mod release;
 mod renewal;

@@ -74,7 +74,7 @@
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | `attempt.rs`, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
-//! | S24 | With `skip-ahead`, a reservation that overlaps a possible loss is burned | `skip/gate.rs`, `skip/guard.rs`, `crashes/` |
+//! | S24 | With `skip-ahead`, a reservation that overlaps a possible loss is burned | `skip/gate.rs`, `skip/guard/`, `crashes/` |
 //! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `skip/worker/` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `checks/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
@@ -82,7 +82,7 @@
 //! | S30 | A client then repairs a row that has lost writes, unless both databases have | `claim/repair.rs`, `evidence/goal.rs` |
 //! | S31 | Servers reconcile a watermark store that has lost writes | `claim/reconcile.rs`, `claim/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares, and a cluster needs one | `evidence/declaration.rs`, `evidence/undeclared.rs` |
-//! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `skip/checkpoint.rs` |
+//! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `skip/checkpoint.rs`, `skip/disks.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |

@@ -17,7 +17,7 @@ use super::{Protocol, Retry, Start};
 use crate::error::Error;
 use crate::evidence::{Declaration, Entry, Locations, Urgency};
 use crate::runtime::{BoxFuture, Clock, Entropy};
-use crate::store::Row;
+use crate::store::{Nodes, Row};
 use crate::values::SequenceName;
 
 /// The result of a step that may send requests.
@@ -160,11 +160,18 @@ pub(crate) trait CrashRecovery: Send + Sync {
     /// Returns whether this sequence has been dealt with since the latest known crash.
     fn is_done(&self, name: &SequenceName) -> bool;
 
+    /// Returns the latest poll of the nodes, if there has been one. Sends no request.
+    fn latest_poll(&self) -> Option<Nodes>;
+
     /// Has a sequence dealt with before the others, because a caller waits for it.
     fn prioritize(&self, name: &SequenceName);
 
     /// Waits for the recovery of a sequence, and returns `false` at once if none can be due.
     fn await_if_due<'a>(&'a self, protocol: &'a Protocol, retry: &'a mut Retry) -> Step<'a, bool>;
+
+    /// Waits until the cluster regards a replica of a sequence as down, if that has just fallen
+    /// silent. Until then, reads from all replicas time out (S42).
+    fn await_replicas<'a>(&'a self, protocol: &'a Protocol) -> Step<'a, ()>;
 
     /// Decides whether a crash explains a `loss` of the sequence `name` (S39). `was_done` is the
     /// result of [`is_done`](Self::is_done) before the row was read, and `stop` the sequence's open

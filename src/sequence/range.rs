@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::generator::Generator;
 use super::in_flight::Share;
-use super::timeout::{Timeout, is_transient};
+use super::timeout::Timeout;
 use crate::error::Error;
 use crate::protocol::Request;
 use crate::protocol::pacing::{Room, warn_that_others_wait};
@@ -102,7 +102,7 @@ impl Generator {
             let end = deadline + self.protocol.protection().max_wait();
             match timeout_at(end + GRACE, outcome).await {
                 Ok(Ok(Ok(outcome))) => return Ok(outcome),
-                Ok(Ok(Err(error))) if is_transient(&error) && timeout.await_replica() => {
+                Ok(Ok(Err(error))) if error.is_transient() && timeout.await_replica() => {
                     timeout.tolerate(error)?;
                 }
                 Ok(Ok(Err(error))) => return Err(self.classify(timeout.worst(error))),

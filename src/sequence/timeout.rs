@@ -67,7 +67,7 @@ impl<'a> Timeout<'a> {
 
     /// Remembers a transient failure as the cause of a later timeout. Returns any other failure.
     pub(crate) fn tolerate(&mut self, error: Error) -> Result<(), Error> {
-        if !is_transient(&error) {
+        if !error.is_transient() {
             return Err(error);
         }
 
@@ -130,9 +130,4 @@ impl<'a> Timeout<'a> {
         let waited = self.began.elapsed();
         Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
-}
-
-/// Returns whether another reservation may succeed after `error`.
-pub(super) fn is_transient(error: &Error) -> bool {
-    error.is_retryable() || error.is_unknown()
 }

@@ -1,96 +1,30 @@
 //! Holds back the IDs that a skip would not pass, until their reservation is on disk (S33).
 //!
 //! A crash never sets a row back behind a value that is on disk, so the skip passes every ID within
-//! the margin of that value. A value is on disk once the nodes have kept running for one *sync
-//! time* after it was written. Clients share such values in the journal, as *checkpoints*.
+//! the margin of that value. `disks.rs` tells which values are. Clients share them in the journal,
+//! as *checkpoints*.
 //!
 //! The *margin* is the number of IDs that a skip passes, and a *synced* value is one that is on
 //! disk. A *view* is a poll of the nodes that rules out an unnoticed crash, and an *era* is the
-//! time between two possible losses of writes (see `guard.rs`).
+//! time between two possible losses of writes (see `guard/`).
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::guard::{Guard, View};
+use super::disks::{Confirmed, Disks, OnDisk, RENEWAL_STEP, furthest_reached, has_reached};
+use super::guard::Guard;
+use crate::catalog::CONCURRENT_READS;
 use crate::crashes::{Era, POLL_INTERVAL, POLL_TIMEOUT};
 use crate::evidence::journal::{Checkpoint, Kind};
 use crate::protocol::pacing::MARGIN_IDS;
-use crate::runtime::boxed;
-use crate::store::Row;
-use crate::values::{Definition, SequenceName};
+use crate::runtime::concurrent::try_join_limited;
+use crate::runtime::{TIMEOUT, boxed};
+use crate::store::{Row, StoreError};
+use crate::values::SequenceName;
 
 /// A row within this many IDs of the disk needs no new checkpoint, so light use causes no requests.
 const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
-/// The least progress that is worth a new checkpoint.
-const RENEWAL_STEP: u64 = MARGIN_IDS / 100;
-/// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.
-const VIEW_AGE: i64 = 4;
-
-/// What a checkpoint proves at the time of a view.
-#[derive(Clone, Copy)]
-pub(super) struct OnDisk {
-    /// The latest value that is on disk.
-    pub(super) value: i64,
-    /// Whether a later value is on its way there.
-    has_pending: bool,
-}
-
-impl OnDisk {
-    pub(super) fn of(checkpoint: Checkpoint, view: &View) -> Self {
-        // A crash since the checkpoint may have lost the pending value, and kept this entry.
-        if checkpoint.time <= view.disturbed + VIEW_AGE {
-            return Self { value: checkpoint.synced, has_pending: false };
-        }
-
-        let age = u64::try_from(view.time - VIEW_AGE - checkpoint.time).unwrap_or(0);
-        if Duration::from_secs(age) >= view.sync_time {
-            Self { value: checkpoint.pending, has_pending: false }
-        } else {
-            Self { value: checkpoint.synced, has_pending: checkpoint.pending != checkpoint.synced }
-        }
-    }
-}
-
-/// What a store handle knows about the writes of one sequence that have reached the disks.
-#[derive(Debug, Default)]
-pub(super) struct SyncProgress {
-    /// A value of the row that is on disk.
-    pub(super) synced: Option<i64>,
-    /// Later values that this handle has confirmed, oldest first. The checkpoint holds only one, so
-    /// by itself it would lag by up to two sync times.
-    pending: VecDeque<Confirmed>,
-}
-
-/// A value that a row had at a known time.
-#[derive(Clone, Copy, Debug)]
-struct Confirmed {
-    value: i64,
-    /// When it was confirmed, on the client's clock.
-    time: Duration,
-    /// Changes with every possible loss, which may have included this value.
-    era: Era,
-}
-
-impl SyncProgress {
-    fn add(&mut self, definition: Definition, confirmed: Confirmed) {
-        let is_progress =
-            |last: &Confirmed| definition.ids_between(last.value, confirmed.value) >= RENEWAL_STEP;
-        if self.pending.back().is_none_or(is_progress) {
-            self.pending.push_back(confirmed);
-        }
-    }
-
-    /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier
-    /// ones.
-    pub(super) fn latest_on_disk(&mut self, era: Era, view: &View) -> Option<i64> {
-        self.pending.retain(|confirmed| confirmed.era.number == era.number);
-        let latest = self.pending.iter().rposition(|confirmed| view.is_synced(confirmed.time))?;
-        self.pending.drain(..latest);
-        Some(self.pending[0].value)
-    }
-}
 
 /// A crash may have lost the awaited write, or the nodes have not shown otherwise in time.
 #[derive(Clone, Copy, Debug)]
@@ -178,7 +112,7 @@ impl Guard {
             return Ok(());
         }
 
-        // Note the time, because this value is on disk once the nodes have run for one sync time.
+        // Note the time, because a write that begins one sync time later shows this to be on disk.
         let confirmed = Confirmed { value, time: self.clock.elapsed(), era };
         self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
 
@@ -192,7 +126,7 @@ impl Guard {
         // A row within the limit still renews the checkpoint once, so later ones need not wait.
         let mut on_wait = Some(on_wait);
         while Instant::now() < end && !self.is_outdated(era) {
-            synced = self.renew_checkpoint(name, row, confirmed, synced).await;
+            synced = self.renew_checkpoint(name, row, confirmed, synced, limit).await;
             if ids_beyond(synced) <= limit {
                 return Ok(());
             }
@@ -208,41 +142,72 @@ impl Guard {
     /// the checkpoint, through which clients share that value, if it lags.
     ///
     /// A checkpoint holds a value that is on disk, and a *pending* one that gets there after one
-    /// sync time. `confirmed` says when this client saw the value of `row`.
+    /// sync time. `confirmed` says when this client saw the value of `row`, which must come within
+    /// `limit` IDs of the result.
     async fn renew_checkpoint(
         &self,
         name: &SequenceName,
         row: &Row,
         confirmed: Confirmed,
         known: i64,
+        limit: u64,
     ) -> i64 {
         let definition = row.definition();
         let checkpoint = self.read_checkpoint(name, row).await;
 
         // Only a recent poll of the nodes can show that they have run for long enough.
-        let Some(view) = self.view(confirmed.era) else { return known };
+        let Some(estimate) = self.disks(confirmed.era, name) else { return known };
 
         // There are two sources: the checkpoint, and the values that this client has confirmed.
-        let shared = match checkpoint {
-            Some(checkpoint) => OnDisk::of(checkpoint, &view),
-            None => OnDisk { value: known, has_pending: false },
+        let consult = |disks: &Disks| {
+            let unshared = OnDisk { value: known, has_pending: false };
+            let shared = checkpoint.map_or(unshared, |checkpoint| disks.judge(checkpoint));
+            let own = if disks.have_synced(confirmed) {
+                Some(confirmed.value)
+            } else {
+                self.with_progress(name, |progress| progress.latest_on_disk(confirmed.era, disks))
+            };
+            (shared, furthest_reached(row, known, [own, Some(shared.value)]))
         };
-        let own = if view.is_synced(confirmed.time) {
-            Some(confirmed.value)
-        } else {
-            self.with_progress(name, |progress| progress.latest_on_disk(confirmed.era, &view))
-        };
-        let synced = furthest_reached(row, known, [own, Some(shared.value)]);
+
+        // The caller's own write normally shows that no disk has stalled. After a wait, it is too old.
+        let suffices =
+            |disks: &Disks| definition.ids_between(consult(disks).1, confirmed.value) <= limit;
+        if suffices(&estimate) && !suffices(&self.prove(name, estimate)) {
+            drop(self.probe_disks(name).await);
+        }
+
+        let disks = self.prove(name, estimate);
+        let (shared, synced) = consult(&disks);
         self.raise_synced(name, row, synced);
 
         // Save only when it helps, since a new pending value must wait for a whole sync time again.
         let checkpoint_lags = definition.ids_between(shared.value, synced) >= RENEWAL_STEP;
         let needs_pending =
             !shared.has_pending && definition.ids_between(synced, confirmed.value) > RENEWAL_IDS;
-        if checkpoint_lags || needs_pending || view.is_synced(confirmed.time) {
-            self.save_checkpoint(name, row, synced, &view).await;
+        if checkpoint_lags || needs_pending || disks.have_synced(confirmed) {
+            self.save_checkpoint(name, row, synced, &disks).await;
         }
         synced
+    }
+
+    /// Notes that the replicas of a row have acknowledged a write or a serial read that `began` then.
+    pub(super) fn note_write(&self, name: &SequenceName, began: Duration) {
+        self.with_progress(name, |progress| progress.last_write = progress.last_write.max(began));
+    }
+
+    /// Reads a row serially, which fails if the disks of too many replicas have stalled.
+    pub(super) async fn probe_disks(&self, name: &SequenceName) -> Result<Option<Row>, StoreError> {
+        let began = self.clock.elapsed();
+        let row = self.locations.store.read(name, Instant::now() + TIMEOUT).await?;
+        self.note_write(name, began);
+        Ok(row)
+    }
+
+    /// Limits an `estimate` to what the latest write to the row proves.
+    fn prove(&self, name: &SequenceName, estimate: Disks) -> Disks {
+        let last_write = self.with_progress(name, |progress| progress.last_write);
+        estimate.as_of_write(last_write, self.clock.elapsed())
     }
 
     /// Returns whether the checkpoint shows that the confirmed `row` is on disk. If not, makes it
@@ -250,30 +215,31 @@ impl Guard {
     #[boxed]
     pub(super) async fn is_on_disk(&self, era: Era, name: &SequenceName, row: &Row) -> bool {
         let Some(checkpoint) = self.read_checkpoint(name, row).await else { return false };
-        let Some(view) = self.view(era) else { return false };
+        let Some(estimate) = self.disks(era, name) else { return false };
 
-        let OnDisk { value, has_pending } = OnDisk::of(checkpoint, &view);
+        let OnDisk { value, has_pending } = self.prove(name, estimate).judge(checkpoint);
         if !has_pending && has_reached(row, value) {
             self.raise_synced(name, row, value);
-            self.save_checkpoint(name, row, value, &view).await;
+            self.save_checkpoint(name, row, value, &estimate).await;
         }
         value == row.timestamp.value
     }
 
-    /// Waits until the writes so far are on disk, and records that for `rows`.
+    /// Waits until `rows` are on disk, and records that. In an era for all rows, also waits for the
+    /// entries that this client has written to the journal.
     pub(super) async fn await_disk(
         &self,
         era: Era,
         rows: &[(SequenceName, Row)],
     ) -> Result<(), NotOnDisk> {
         let written = self.clock.elapsed();
-        let end = Instant::now() + self.sync_timeout();
+        let began = Instant::now();
+        let end = began + self.sync_timeout();
+
         while Instant::now() < end && !self.is_outdated(era) {
-            if let Some(view) = self.view(era).filter(|view| view.is_synced(written)) {
-                for (name, row) in rows {
-                    self.raise_synced(name, row, row.timestamp.value);
-                    self.save_checkpoint(name, row, row.timestamp.value, &view).await;
-                }
+            if self.view(era).is_some_and(|view| view.is_synced(written))
+                && self.confirm_on_disk(era, rows, began).await.is_ok()
+            {
                 return if self.is_outdated(era) { Err(NotOnDisk) } else { Ok(()) };
             }
             self.changed().await;
@@ -281,17 +247,35 @@ impl Guard {
         Err(NotOnDisk)
     }
 
+    /// Shows that no disk has stalled since `written`, which is one sync time ago.
+    async fn confirm_on_disk(
+        &self,
+        era: Era,
+        rows: &[(SequenceName, Row)],
+        written: Instant,
+    ) -> Result<(), NotOnDisk> {
+        if era.row.is_none() && !self.sync_time().is_zero() {
+            let journal = self.locations.journal(Instant::now() + TIMEOUT);
+            journal.confirm_on_disk(written).await.map_err(|_| NotOnDisk)?;
+        }
+
+        let confirmations = rows.iter().map(|(name, row)| async move {
+            self.probe_disks(name).await.map_err(|_| NotOnDisk)?;
+            let disks = self.disks(era, name).ok_or(NotOnDisk)?;
+            self.raise_synced(name, row, row.timestamp.value);
+            self.save_checkpoint(name, row, row.timestamp.value, &disks).await;
+            Ok(())
+        });
+        try_join_limited(CONCURRENT_READS, confirmations).await.map(drop)
+    }
+
     /// Returns the furthest value up to `row` that this handle knows to be on disk.
     pub(super) fn synced_behind(&self, name: &SequenceName, row: &Row) -> i64 {
-        let synced = self.synced(name).filter(|synced| has_reached(row, *synced));
-        synced.unwrap_or(row.definition().initial_value())
+        self.with_progress(name, |progress| progress.synced_behind(row))
     }
 
     fn raise_synced(&self, name: &SequenceName, row: &Row, value: i64) {
-        if has_reached(row, value) {
-            let furthest = row.definition().furthest(self.synced_behind(name, row), value);
-            self.with_progress(name, |progress| progress.synced = Some(furthest));
-        }
+        self.with_progress(name, |progress| progress.raise(row, value));
     }
 
     /// Returns `None` after a failure too, because the client then only waits longer.
@@ -308,8 +292,9 @@ impl Guard {
             .map(Checkpoint::decode)
     }
 
-    async fn save_checkpoint(&self, name: &SequenceName, row: &Row, synced: i64, view: &View) {
-        let entry = Checkpoint { synced, pending: row.timestamp.value, time: view.time }.encode();
+    async fn save_checkpoint(&self, name: &SequenceName, row: &Row, synced: i64, disks: &Disks) {
+        let time = Some(disks.time);
+        let entry = Checkpoint { synced, pending: row.timestamp.value, time }.encode();
         let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
         if let Err(error) =
             journal.write(Kind::Checkpoint, &Checkpoint::name(name, row), entry).await
@@ -317,16 +302,4 @@ impl Guard {
             tracing::debug!(%error, sequence = %name, "cannot record what is on disk");
         }
     }
-}
-
-/// Returns the furthest of `known` and the `candidates` that `row` [has reached](has_reached).
-pub(super) fn furthest_reached(row: &Row, known: i64, candidates: [Option<i64>; 2]) -> i64 {
-    let reached = candidates.into_iter().flatten().filter(|value| has_reached(row, *value));
-    reached.fold(known, |furthest, value| row.definition().furthest(furthest, value))
-}
-
-/// Returns whether `row` is at or beyond `value`. A value further on may be from before a restore,
-/// and then says nothing about the disks.
-fn has_reached(row: &Row, value: i64) -> bool {
-    !row.definition().is_beyond(value, row.timestamp.value)
 }

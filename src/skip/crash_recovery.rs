@@ -6,10 +6,11 @@ use super::SkipAhead;
 use super::gate::ask;
 use crate::evidence::Entry;
 use crate::protocol::checks::Loss;
-use crate::protocol::pacing::{MARGIN_IDS, MIN_IDS_TO_SKIP};
+use crate::protocol::pacing::{MARGIN_IDS, MIN_IDS_TO_SKIP, Pacing as _};
 use crate::protocol::protection::{Cause, CrashRecovery, Step};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::{BoxFuture, Tag};
+use crate::store::Nodes;
 use crate::values::SequenceName;
 
 impl CrashRecovery for SkipAhead {
@@ -19,6 +20,10 @@ impl CrashRecovery for SkipAhead {
 
     fn is_done(&self, name: &SequenceName) -> bool {
         self.guard.is_released(name)
+    }
+
+    fn latest_poll(&self) -> Option<Nodes> {
+        self.guard.latest_poll()
     }
 
     fn prioritize(&self, name: &SequenceName) {
@@ -33,6 +38,15 @@ impl CrashRecovery for SkipAhead {
                 ask(&self.guard, protocol, retry, admit).await?;
             }
             Ok(is_due)
+        })
+    }
+
+    fn await_replicas<'a>(&'a self, protocol: &'a Protocol) -> Step<'a, ()> {
+        Box::pin(async move {
+            match self.replica_wait(protocol.name()).filter(|end| *end > Instant::now()) {
+                Some(end) => self.guard.hear(protocol, &mut Retry::until(end)).await.map(drop),
+                None => Ok(()),
+            }
         })
     }
 

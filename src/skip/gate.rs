@@ -1,5 +1,7 @@
 //! The steps around each write of a reservation. `mod.rs` explains why they prevent a duplicate.
 
+use std::time::Duration;
+
 use futures_util::future::join;
 use tokio::time::Instant;
 
@@ -22,6 +24,8 @@ pub(super) struct EraGate<'g> {
     era: Option<Era>,
     /// The sequence's replicas when that attempt began (S42).
     survey: Survey,
+    /// When that attempt was ready to write, on the client's clock.
+    ready: Duration,
 }
 
 impl Gate for EraGate<'_> {
@@ -62,6 +66,7 @@ impl Gate for EraGate<'_> {
             if !self.is_era_current(protocol, retry).await? {
                 return Ok(Preparation::Repeat(start));
             }
+            self.ready = self.guard.clock.elapsed();
             Ok(Preparation::Ready(start))
         })
     }
@@ -122,7 +127,7 @@ impl Gate for EraGate<'_> {
 
 impl<'g> EraGate<'g> {
     pub(super) fn new(guard: &'g Guard) -> Self {
-        Self { guard, era: None, survey: Survey::default() }
+        Self { guard, era: None, survey: Survey::default(), ready: Duration::ZERO }
     }
 
     /// Asks the guard whether an attempt may begin, and in which era.
@@ -151,6 +156,7 @@ impl<'g> EraGate<'g> {
     ) -> Result<Option<Survey>, Error> {
         let Some(era) = self.era else { return Ok(Some(Survey::default())) };
         let name = protocol.name();
+        self.guard.note_write(name, self.ready);
 
         let may_wait = !self.guard.is_covered(name, new);
         if may_wait && self.confirm(protocol, &self.survey, deadline).await? == Ownership::Burned {
@@ -196,7 +202,7 @@ impl<'g> EraGate<'g> {
 }
 
 fn possible_crash(protocol: &Protocol) -> Error {
-    let reason = "the cluster may have crashed during the reservation, so its IDs were burned";
+    let reason = "the cluster may have crashed or stalled during the reservation";
     let source = StoreError::new(StoreErrorKind::Unknown, reason);
     Error::Unknown { location: protocol.state.location.clone(), source }
 }

@@ -9,7 +9,7 @@
 //!    issued only if it ends within the margin of a value that is on disk, and otherwise waits until
 //!    it does (S33, `checkpoint.rs`). `room.rs` helps generators to avoid that wait.
 //! 2. **A client notices that replicas were down together.** `watch.rs` polls the start times of
-//!    the nodes, and passes them to the *guard* (`guard.rs`), which lets `crate::crashes` judge
+//!    the nodes, and passes them to the *guard* (`guard/`), which lets `crate::crashes` judge
 //!    them. A possible loss ends the current *era* (S24).
 //! 3. **Nobody reserves from the affected rows.** The guard admits neither a reservation
 //!    (`gate.rs`) nor a command's operation (`operation.rs`). A reservation that was in flight is
@@ -39,25 +39,25 @@
 //!
 //! # Assumptions and limits
 //!
-//! The margin cannot observe the disks. It assumes that a write is on disk once the nodes have kept
-//! running for their configured sync period and an allowance for the sync itself.
-//!
-//! The polls assume that no node crashes and serves again within 3 seconds, for which a poll stays
-//! valid. Checkpoints and records of skips assume that the nodes' clocks agree within a few seconds.
-//! `docs/guarantee.md` describes the cases that remain, including three crashes in close
-//! succession.
+//! A write counts as on disk once its replicas have acknowledged another one a sync time later
+//! (`disks.rs`). The polls assume that no node crashes and serves again within 3 seconds, for which a
+//! poll stays valid, and that no proxy stands between them and the nodes (`proxy.rs`). The nodes'
+//! clocks need not agree.
 //!
 //! A sequence with fewer than 10 million IDs left stops instead of skipping, until an operator
-//! recovers it. The keys of a per-key sequence cannot skip, because their numbers should be
+//! recovers it. So does one whose only copy a replacement may have removed (`worker/only_copy.rs`).
+//! The keys of a per-key sequence cannot skip, because their numbers should be
 //! consecutive. They are refused unless every node syncs each write or the operator has allowed
 //! unsafe keys. Neither such keys nor a restore, which can lose any number of IDs, are covered: a
 //! client only stops if it finds the row behind a watermark.
 
 mod checkpoint;
 mod crash_recovery;
+mod disks;
 mod gate;
 mod guard;
 mod operation;
+mod proxy;
 mod reachability;
 mod room;
 mod suspects;

@@ -20,11 +20,13 @@ use crate::runtime::{self, BoxFuture, boxed};
 use crate::store::Row;
 use crate::values::SequenceName;
 
-/// How long a command works on the skips of other sequences, at least, before it reserves.
+/// How long a command waits, at least, for the skips of other sequences that are written. That is
+/// enough to record those which an earlier command has left on their way to the disks.
 const TIME_FOR_OTHERS: Duration = Duration::from_secs(2);
 
-/// How long a command waits for a pass. One that exits earlier leaves all of it to the next client.
-const TIME_FOR_PASS: Duration = Duration::from_secs(60);
+/// How long a command works on a pass, or on writing the skips of other sequences. It leaves the
+/// rest to the next client.
+const MAX_WORK: Duration = Duration::from_secs(60);
 
 /// An operation that began when no skip was due.
 struct Admitted {
@@ -125,13 +127,17 @@ impl DiskWatch for Admitted {
         let guard = &self.guard;
         // The skips cannot end while the replicas of some rows do not respond.
         let can_finish = |losses: Losses| losses.is_complete && !guard.is_settled(&losses);
-        let all = async move {
-            while guard.losses().is_some_and(can_finish) {
+        let wait_while = move |is_busy: fn(&Guard, &Losses) -> bool| async move {
+            while guard.losses().is_some_and(|losses| is_busy(guard, &losses) && can_finish(losses))
+            {
                 guard.changed().await;
             }
         };
-        Box::pin(async {
-            drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), all).await);
+        Box::pin(async move {
+            // Until all skips are done, the start times are not recorded, and the next restart of
+            // any node would count as part of the same crash.
+            drop(timeout(MAX_WORK, wait_while(|guard, losses| !guard.is_swept(losses))).await);
+            drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), wait_while(|_, _| true)).await);
             await_pass(guard).await;
         })
     }
@@ -139,7 +145,7 @@ impl DiskWatch for Admitted {
 
 /// Waits until a pass that is due has ended and is recorded, or has failed (S38).
 async fn await_pass(guard: &Guard) {
-    let end = Instant::now() + TIME_FOR_PASS;
+    let end = Instant::now() + MAX_WORK;
     // Nothing is recorded before the skips, which only their own callers wait for.
     let can_finish = |losses: Losses| losses.is_complete && guard.is_settled(&losses);
     while guard.is_recording() && guard.losses().is_some_and(can_finish) && Instant::now() < end {

@@ -9,17 +9,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::crashes::Extent;
+use crate::crashes::{Extent, UNREACHABLE_HINT};
 use crate::store::{Nodes, Silence, Store};
 
 /// A node that starts or stops is briefly up without accepting clients, but not for this long.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// A hung node delays the caller's next poll, or its first reservation, by up to this time.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
-
-pub(super) const UNREACHABLE_HINT: &str = "check that those nodes are running and that this host \
-    can connect to them; if it reaches them at other addresses, as through a tunnel, add \
-    `map=PRIVATE:PORT=PUBLIC:PORT,...` to the store URL";
 
 /// What a client has found out about the nodes that do not respond to it.
 #[derive(Default)]
@@ -76,8 +72,11 @@ impl Reachability {
 /// that names the `silent` nodes.
 fn would_block_after_restart(nodes: &Nodes, silent: &BTreeSet<Uuid>) -> bool {
     let may_lose = nodes.all.values().flatten().any(|node| !node.sync_period.is_zero());
-    // The number of further nodes that each group can spare, which is `None` beyond its limit.
     let groups = Extent::Replicas.groups(nodes);
-    let spare = groups.iter().map(|group| (group.limit - 1).checked_sub(group.count(silent)));
-    may_lose && spare.min() == Some(Some(0))
+    let is_blocked = groups.iter().any(|group| group.count(silent) >= group.limit);
+    let would_block = groups.iter().any(|group| {
+        let count = group.count(silent);
+        count > 0 && (count + 1 == group.limit || group.overlap == 1)
+    });
+    may_lose && !is_blocked && would_block
 }

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::SkipAhead;
-use super::checkpoint::{NotOnDisk, OnDisk, furthest_reached};
+use super::checkpoint::NotOnDisk;
+use super::disks::furthest_reached;
 use super::gate::ask;
 use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT};
 use crate::protocol::handle::SequenceState;
@@ -54,8 +55,8 @@ impl Pacing for SkipAhead {
         }
 
         let guard = &self.guard;
-        let own = guard.latest_view(name).and_then(|(era, view)| {
-            guard.with_progress(name, |progress| progress.latest_on_disk(era, &view))
+        let own = guard.latest_disks(name).and_then(|(era, disks)| {
+            guard.with_progress(name, |progress| progress.latest_on_disk(era, &disks))
         });
         let synced = furthest_reached(row, guard.synced_behind(name, row), [own, shared]);
         let unsynced_ids = row.definition().ids_between(synced, row.timestamp.value);
@@ -72,8 +73,8 @@ impl Pacing for SkipAhead {
                 return None;
             }
             let checkpoint = self.guard.read_checkpoint(name, row).await?;
-            let (_, view) = self.guard.latest_view(name)?;
-            Some(OnDisk::of(checkpoint, &view).value)
+            let (_, disks) = self.guard.latest_disks(name)?;
+            Some(disks.judge(checkpoint).value)
         })
     }
 
@@ -115,8 +116,9 @@ impl SkipAhead {
         let Ok(Some(era)) = era else { return Err(NotOnDisk) };
 
         let known = protocol.state.row();
-        let row = protocol.store.read(name, deadline).await;
-        let Ok(Some(row)) = row else { return Err(NotOnDisk) };
+        let Ok(Ok(Some(row))) = timeout_at(deadline, guard.probe_disks(name)).await else {
+            return Err(NotOnDisk);
+        };
 
         // A row that was restored or revived since must get no checkpoint from this client.
         let is_same = known.is_some_and(|known| known.created == row.created);

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::gate::ask;
 use super::guard::Guard;
-use crate::crashes::{POLL_TIMEOUT, Survey};
+use crate::crashes::{MAX_DETECTION, POLL_TIMEOUT, Survey};
 use crate::error::Error;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::concurrent::try_join_all;
@@ -21,8 +21,6 @@ use crate::values::LamportTimestamp;
 
 /// How long Cassandra normally takes to regard a dead node as down.
 const USUAL_DETECTION: Duration = Duration::from_secs(20);
-/// How long callers wait for that, in addition to their timeout.
-const MAX_DETECTION: Duration = Duration::from_secs(35);
 
 /// The wait until the cluster regards a silent node as down.
 #[derive(Debug)]

@@ -8,7 +8,6 @@
 //! IDs that it may have lost. A *view* is a poll to which enough nodes have responded to rule out
 //! an unnoticed crash.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::{join, try_join};
@@ -16,9 +15,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 
 use super::guard::{Guard, Recorded};
+use super::proxy::StartTimes;
 use super::reachability::Reachability;
 use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT};
-use crate::evidence::{Journal, Kind, name_of};
+use crate::evidence::Kind;
 use crate::runtime::TIMEOUT;
 use crate::store::{NodeStatus, Nodes, StoreError};
 
@@ -35,6 +35,7 @@ impl Guard {
         let store = &self.locations.store;
         let mut previous = Nodes::default();
         let mut reachability = Reachability::default();
+        let mut reported = StartTimes::default();
         let mut alert_until = Instant::now();
 
         loop {
@@ -52,14 +53,23 @@ impl Guard {
                     reachability.check(&**store, &nodes).await;
                 }
 
-                let start_times = self.read_recorded(&nodes, &previous);
-                match try_join(start_times, self.read_ring(&nodes, &previous)).await {
-                    Ok((start_times, ring)) => {
+                match self.read_recorded(&nodes, &previous).await {
+                    Ok(recorded) => {
+                        // An operator must be able to choose another protection through the proxy.
+                        let journal = self.locations.journal(began);
+                        if self.locations.assumed.is_none()
+                            && let Err(refusal) =
+                                reported.check(&nodes, |id| journal.stored_start(id))
+                        {
+                            // Later polls may look right again, so none of them can be trusted.
+                            return self.refuse(refusal);
+                        }
+
                         // If one node has left or returned, the next may follow, so poll often.
                         if nodes.differ_from(&previous) {
                             alert_until = Instant::now() + ALERT_TIME;
                         }
-                        self.observe(&nodes, Recorded { start_times, ring }, requested);
+                        self.observe(&nodes, recorded, requested);
                         previous = Nodes { doubted: self.doubted(), ..nodes };
                     }
                     // Opening a sequence reports the same failure.
@@ -86,45 +96,32 @@ impl Guard {
         Ok(journal.read(Kind::Ring, &Kind::Ring.name()).await?.map(|entry| entry.tag))
     }
 
-    /// Returns the start times that clients have recorded in the journal, for the nodes that the
-    /// `previous` poll did not have. They reveal restarts from before this client began to watch.
-    async fn read_recorded(
-        &self,
-        nodes: &Nodes,
-        previous: &Nodes,
-    ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
+    /// Returns what clients have recorded in the journal about the nodes that the `previous` poll
+    /// did not have. That reveals the restarts from before this client began to watch.
+    async fn read_recorded(&self, nodes: &Nodes, previous: &Nodes) -> Result<Recorded, StoreError> {
         let journal = self.locations.journal(Instant::now() + TIMEOUT);
         let new = nodes.all.keys().filter(|id| !previous.all.contains_key(id));
-        let recorded = journal.read_nodes(new).await?;
-        let is_unrecorded = previous.all.is_empty() && recorded.is_empty();
-        let has_only_other_nodes = is_unrecorded && has_other_nodes(journal, nodes).await?;
-        if !has_only_other_nodes {
+        let (start_times, ring) =
+            try_join(journal.read_nodes(new), self.read_ring(nodes, previous)).await?;
+        let mut recorded = Recorded { start_times, ring, may_hide_replacements: false };
+
+        let unrecorded = nodes.responses().filter(|(id, _)| !recorded.start_times.contains_key(id));
+        let are_many_new = unrecorded.count() > 1 || recorded.start_times.is_empty();
+        if !(previous.all.is_empty() && are_many_new && journal.has_departed_nodes(nodes).await?) {
             return Ok(recorded);
         }
 
-        // The journal has start times, but none of a current node. Releases up to 0.1.6 could
-        // record host IDs that the driver had invented, and may then have missed a crash. A start
-        // time of zero makes every node count as restarted.
-        let long_ago = |status: Option<NodeStatus>| {
-            let period =
-                status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |status| status.sync_period);
-            NodeStatus::new(0, 0, period)
-        };
-        Ok(nodes.all.iter().map(|(id, status)| (*id, long_ago(*status))).collect())
-    }
-}
-
-/// Returns whether the journal has the start time of a node that is not among `nodes`.
-async fn has_other_nodes(journal: Journal<'_>, nodes: &Nodes) -> Result<bool, StoreError> {
-    let Journal { locations, deadline, .. } = journal;
-    let identity = locations.identity(deadline).await?;
-    let current: BTreeSet<_> = nodes.all.keys().copied().map(name_of).collect();
-
-    for location in &locations.all {
-        let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) else { continue };
-        if location.list(&scope, deadline).await?.iter().any(|name| !current.contains(name)) {
-            return Ok(true);
+        if recorded.start_times.is_empty() {
+            // The journal has start times, but none of a current node. Releases up to 0.1.6 could
+            // record host IDs that the driver had invented, and may then have missed a crash. A
+            // start time of zero makes every node count as restarted.
+            for (id, status) in &nodes.all {
+                let period = status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |it| it.sync_period);
+                recorded.start_times.insert(*id, NodeStatus::new(0, 0, period));
+            }
+        } else {
+            recorded.may_hide_replacements = true;
         }
+        Ok(recorded)
     }
-    Ok(false)
 }

@@ -1,8 +1,9 @@
-//! Reads a partition from the two replicas that remain if a third is down or in doubt (S42).
+//! Reads a partition from the replicas that remain if one is down or in doubt (S42).
 //!
 //! A quorum read does not say which replicas it has used, and `Unavailable` does not say which one
 //! is down. But a coordinator always regards itself as alive. If it regards only two of three
-//! replicas as alive, its quorum therefore includes its own.
+//! replicas as alive, its quorum therefore includes its own. With more replicas, one coordinator
+//! that regards all of them as alive is enough.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +13,9 @@ use uuid::Uuid;
 use super::{Level, Partition, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind};
 use crate::runtime::concurrent::try_join_all;
 use crate::values::SequenceName;
+
+/// If the ring is unknown, every node may be a replica. A large cluster then gets a single read.
+const MAX_COORDINATORS: usize = 8;
 
 /// The reads that hear from a partition's replicas. They also repair the replicas that they use.
 #[derive(Clone, Debug)]
@@ -23,15 +27,15 @@ pub(crate) struct Hearing {
 
 impl Hearing {
     /// Plans to hear from all `replicas`, or from the others if the cluster regards one of the
-    /// `dispensable` nodes as down. Only two of three can be addressed, so with any other numbers,
-    /// a quorum takes the place of the others.
+    /// `dispensable` nodes as down.
     pub(crate) fn new(
         partition: Partition,
         replicas: &BTreeSet<Uuid>,
         dispensable: &BTreeSet<Uuid>,
     ) -> Self {
         let others: Vec<_> = replicas.difference(dispensable).copied().map(Some).collect();
-        let is_addressable = replicas.len() == 3 && others.len() == 2;
+        let is_addressable =
+            others.len() < replicas.len() && (2..=MAX_COORDINATORS).contains(&others.len());
         Self { partition, coordinators: if is_addressable { others } else { vec![None] } }
     }
 

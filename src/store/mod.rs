@@ -50,6 +50,7 @@ pub(crate) use self::cluster::{Checked, check_wrapped};
 pub(crate) use self::hearing::Hearing;
 pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
+pub(crate) use self::nodes::{ReplicaTime, unwatchable};
 pub(crate) use self::notice::notices_of;
 pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crc::{CRC_32_ISCSI, Crc};
 use uuid::Uuid;
 
-use super::{Partition, Ring, StoreError};
+use super::{Partition, Ring, StoreError, refused};
+use crate::error::Suggestion;
 use crate::values::SequenceName;
 
 /// The nodes of a cluster, as one client sees them.
@@ -60,12 +62,16 @@ impl Nodes {
         self.all.keys().copied().filter(|id| self.is_silent(*id)).collect()
     }
 
-    /// Lists the silent ones of `ids` by their addresses, and the others by their host IDs.
+    /// Lists the [names](Self::name_of) of these nodes.
     pub(crate) fn describe(&self, ids: &BTreeSet<Uuid>) -> String {
-        let name = |id| self.silent_addresses.get(id).cloned().unwrap_or_else(|| id.to_string());
-        let mut names: Vec<_> = ids.iter().map(name).collect();
+        let mut names: Vec<_> = ids.iter().map(|id| self.name_of(*id)).collect();
         names.sort();
         names.join(", ")
+    }
+
+    /// Returns the address of a silent node, if that is known, or else its host ID.
+    pub(crate) fn name_of(&self, id: Uuid) -> String {
+        self.silent_addresses.get(&id).cloned().unwrap_or_else(|| id.to_string())
     }
 
     /// Returns the nodes that have responded.
@@ -79,6 +85,27 @@ impl Nodes {
             Some(ring) => ring.replicas_of(partition, name),
             None => self.all.keys().copied().collect(),
         }
+    }
+
+    /// Returns the number of replicas of a partition that [these nodes](Self::replicas_of) may hold.
+    pub(crate) fn replica_count(&self, holders: &BTreeSet<Uuid>) -> usize {
+        if self.ring.is_some() { holders.len() } else { self.replicas }
+    }
+
+    /// Returns the time of the replicas of a sequence's row, unless all of them are silent.
+    pub(crate) fn time_of_row(&self, name: &SequenceName) -> Option<ReplicaTime> {
+        const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+        let replicas = self.replicas_of(Partition::Row, name);
+
+        let mut digest = CHECKSUM.digest();
+        let mut seconds = None;
+        for (id, node) in self.responses().filter(|(id, _)| replicas.contains(id)) {
+            digest.update(id.as_bytes());
+            digest.update(&node.started.to_be_bytes());
+            seconds = seconds.max(Some(node.seen));
+        }
+        let starts = digest.finalize() % (1 << ReplicaTime::CHECKSUM_BITS);
+        Some(ReplicaTime { seconds: seconds?, starts })
     }
 
     /// Returns how many nodes that were down together count as a loss for the whole store (S24).
@@ -97,6 +124,36 @@ impl Nodes {
             None => new.is_none(),
         })
     }
+}
+
+/// The time on the fastest clock of some replicas (S33). Clients store it, so it must stay as
+/// `docs/formats.md` describes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReplicaTime {
+    pub(crate) seconds: i64,
+    /// A checksum of their host IDs and start times.
+    pub(crate) starts: u32,
+}
+
+impl ReplicaTime {
+    pub(crate) const CHECKSUM_BITS: u32 = 28;
+
+    /// Returns the time since `earlier`, if the same replicas have run since then. That compares a
+    /// clock only with itself.
+    pub(crate) fn since(self, earlier: Self) -> Option<Duration> {
+        let seconds = u64::try_from(self.seconds - earlier.seconds).unwrap_or(0);
+        (self.starts == earlier.starts).then(|| Duration::from_secs(seconds))
+    }
+}
+
+/// Refuses a cluster whose restarts cannot be seen.
+pub(crate) fn unwatchable(reason: &str) -> StoreError {
+    refused(format!("crashes cannot be detected, because {reason}")).with_hint(format!(
+        "connect to the nodes without a proxy, or set LSEQ_WATERMARK_STORE to a SQL database and \
+         run {}. To accept instead that a crash can repeat IDs, add `--protection off` to that \
+         command",
+        Suggestion::Init
+    ))
 }
 
 /// A node's own account of itself. Times are Unix seconds on that node's clock.
@@ -119,5 +176,16 @@ impl NodeStatus {
     /// Returns the status of a node that syncs all writes alike.
     pub fn new(started: i64, seen: i64, sync_period: Duration) -> Self {
         Self { started, seen, sync_period, plain_sync_period: sync_period }
+    }
+
+    /// Returns how long a write takes to reach the disk of a node with this sync period. Cassandra
+    /// stops acknowledging writes if a sync is late by half of its period.
+    pub(crate) fn sync_time(period: Duration) -> Duration {
+        period * 3 / 2
+    }
+
+    /// Returns for how long the node has run, at least. Both of its times are rounded down.
+    pub(crate) fn least_uptime(self) -> Duration {
+        Duration::from_secs(u64::try_from(self.seen - self.started - 1).unwrap_or(0))
     }
 }

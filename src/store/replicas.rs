@@ -15,6 +15,8 @@ pub enum Partition {
     Creation,
     /// Its watermarks in the store's own table, which have replicas of their own.
     Watermarks,
+    /// The row of the lease with the same name.
+    Lease,
 }
 
 /// How many replicas must answer a read.

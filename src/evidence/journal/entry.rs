@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::evidence::WatermarkKind;
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
+use crate::store::{DurableWatermark, NodeStatus, ReplicaTime, Row, StoreIdentity};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// What an entry is about. Unless stated otherwise, it is named after a sequence.
@@ -255,12 +255,16 @@ impl Entry {
 pub(crate) struct Checkpoint {
     /// A value that is on disk.
     pub(crate) synced: i64,
-    /// A value that was confirmed at `time`, on the nodes' clocks.
+    /// A value that was confirmed at `time`.
     pub(crate) pending: i64,
-    pub(crate) time: i64,
+    /// `None` if the entry does not say whose clock it has used.
+    pub(crate) time: Option<ReplicaTime>,
 }
 
 impl Checkpoint {
+    /// A smaller time of an entry is in seconds, and has no checksum.
+    const MIN_TIME_WITH_CHECKSUM: i64 = 1 << 32;
+
     /// Names the entry after the row's identity, which a revival changes. An adopted row has none.
     pub(crate) fn name(sequence: &SequenceName, row: &Row) -> SequenceName {
         row.created.map_or_else(|| sequence.clone(), name_of)
@@ -268,13 +272,20 @@ impl Checkpoint {
 
     pub(crate) fn decode(Entry { time, tag, .. }: Entry) -> Self {
         let (synced, pending) = tag.as_u64_pair();
+        let time = (time >= Self::MIN_TIME_WITH_CHECKSUM).then(|| ReplicaTime {
+            seconds: time >> ReplicaTime::CHECKSUM_BITS,
+            starts: u32::try_from(time % (1 << ReplicaTime::CHECKSUM_BITS)).unwrap_or_default(),
+        });
         Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }
     }
 
     /// Of two entries with the same time, the one that has nothing pending counts.
     pub(crate) fn encode(self) -> Entry {
         let tag = Uuid::from_u64_pair(self.synced.cast_unsigned(), self.pending.cast_unsigned());
-        Entry { time: self.time, is_open: self.synced == self.pending, tag }
+        let time = self
+            .time
+            .map_or(0, |time| time.seconds << ReplicaTime::CHECKSUM_BITS | i64::from(time.starts));
+        Entry { time, is_open: self.synced == self.pending, tag }
     }
 }
 
@@ -311,6 +322,18 @@ mod tests {
             assert_eq!(entry.encode(kind).to_string(), stored);
             assert_eq!(Entry::decode(kind, &stored.parse().unwrap()), entry);
         }
+    }
+
+    #[test]
+    fn a_checkpoint_of_an_earlier_release_keeps_its_values_and_is_replaced() {
+        let old = Entry { time: 1_800_000_000, is_open: false, tag: Uuid::from_u64_pair(5, 9) };
+        let Checkpoint { synced, pending, time } = Checkpoint::decode(old);
+        assert_eq!((synced, pending, time), (5, 9, None));
+
+        let time = Some(ReplicaTime { seconds: 1_800_000_000, starts: 7 });
+        let new = Checkpoint { synced, pending, time }.encode();
+        assert_eq!((new.time, new.tag), (483_183_820_800_000_007, old.tag));
+        assert_eq!(Checkpoint::decode(new).time, time);
     }
 
     #[test]

@@ -13,6 +13,7 @@
 mod declaration;
 mod entry;
 mod nodes;
+mod unsynced;
 mod urls;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ pub(crate) use self::declaration::{Choice, DeclarationEntry, Declarations};
 pub(crate) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 pub(super) use self::nodes::StoredNodes;
+pub(super) use self::unsynced::UnsyncedEntries;
 pub(super) use self::urls::UrlRecord;
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
@@ -279,10 +281,14 @@ impl<'a> Journal<'a> {
             let Some(scope) = kind.scope(location.origin.kind, identity) else { return Ok(()) };
             if location.is_own() && !kind.works_without_table() {
                 // `Location::raise` would tolerate a missing table, which this entry needs.
-                location.store.raise_watermark(&scope, name, watermark, deadline).await
+                location.store.raise_watermark(&scope, name, watermark, deadline).await?;
             } else {
-                location.raise(&scope, name, watermark, deadline).await
+                location.raise(&scope, name, watermark, deadline).await?;
             }
+            if location.is_own() && locations.has_nodes() {
+                locations.unsynced_entries.add(kind, &scope, name, watermark);
+            }
+            Ok(())
         });
 
         // One failure does not cancel the other writes.

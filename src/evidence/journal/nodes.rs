@@ -3,13 +3,13 @@
 //! Every new process reads the records of all nodes, and then records the nodes itself. Remembering
 //! what it has read saves one request for each node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
 use super::{Entry, Journal, Kind, name_of};
 use crate::runtime::lock;
-use crate::store::StoreError;
+use crate::store::{Nodes, StoreError};
 
 /// The records that the store's own table had at their latest read, by store instance and host ID.
 pub(in crate::evidence) type StoredNodes = BTreeMap<(Uuid, Uuid), Option<Entry>>;
@@ -23,6 +23,28 @@ impl Journal<'_> {
         let in_store = found.filter(|found| found.is_in_store).map(|found| found.entry);
         lock(&self.locations.stored_nodes).insert((instance, id), in_store);
         Ok(found.map(|found| found.entry))
+    }
+
+    /// Returns the start time of a node that an earlier read has found in the store's own table.
+    pub(crate) fn stored_start(self, id: Uuid) -> Option<i64> {
+        let stored = lock(&self.locations.stored_nodes);
+        let mut entries = stored.iter().filter(|((_, node), _)| *node == id);
+        entries.find_map(|(_, entry)| Some(entry.as_ref()?.time))
+    }
+
+    /// Returns whether any location has the record of a node that is not among `nodes`.
+    pub(crate) async fn has_departed_nodes(self, nodes: &Nodes) -> Result<bool, StoreError> {
+        let Self { locations, deadline, .. } = self;
+        let identity = locations.identity(deadline).await?;
+        let current: BTreeSet<_> = nodes.all.keys().copied().map(name_of).collect();
+
+        for location in &locations.all {
+            let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) else { continue };
+            if location.list(&scope, deadline).await?.iter().any(|name| !current.contains(name)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Writes the record of a node, but not to the store's own table if it was read from there.

@@ -9,8 +9,9 @@ use tokio::time::{Instant, timeout};
 use super::{AutoRecovered, OUTAGE_TIMEOUT, StoreHandle};
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Urgency, WatermarkFailure, WatermarkReport};
+use crate::protocol::protection::CrashRecovery;
 use crate::runtime::deadline;
-use crate::store::{Row, StoreError};
+use crate::store::{Nodes, Row, StoreError};
 use crate::values::SequenceName;
 
 /// Reads a handle's protection, watermarks and health.
@@ -59,6 +60,10 @@ pub trait StoreHandleExt {
 
     /// Returns why the latest heartbeat has failed, if it has.
     fn heartbeat_error(&self) -> Option<StoreError>;
+
+    /// Returns the addresses of the nodes that do not respond, or `None` if the store has no nodes
+    /// that can be asked.
+    async fn unreachable_nodes(&self) -> Option<BTreeSet<String>>;
 
     /// Awaits `call`, but gives up once a database has been down for `time`.
     async fn unless_down<T, E: From<Error>>(
@@ -124,6 +129,16 @@ impl StoreHandleExt for StoreHandle {
 
     fn heartbeat_error(&self) -> Option<StoreError> {
         self.outage().map(|outage| outage.cause)
+    }
+
+    async fn unreachable_nodes(&self) -> Option<BTreeSet<String>> {
+        // A client that skips ahead polls the nodes anyway.
+        let nodes = match self.protection().crash_recovery().and_then(CrashRecovery::latest_poll) {
+            Some(nodes) => nodes,
+            None => Nodes::clone(&self.recent_poll().await?.nodes),
+        };
+        let silent = nodes.silent_ids().into_iter().map(|id| nodes.name_of(id));
+        nodes.refusal.is_none().then(|| silent.collect())
     }
 
     async fn unless_down<T, E: From<Error>>(

@@ -37,6 +37,7 @@ pub use self::task::tasks_of;
 pub use self::volume::{Space, Volume};
 pub(crate) use self::witness::{Restore, Witness};
 use super::protection::{Protection, Protections, Unprotected};
+use crate::crashes::{LatestPoll, Poll};
 use crate::error::Error;
 use crate::evidence::{
     Access, Declaration, Locations, WatermarkFailure, WatermarkKind, WatermarkOptions,
@@ -72,6 +73,7 @@ struct Inner {
     checking: Mutex<()>,
     states: sync::Mutex<NameMap<SequenceState>>,
     watches: sync::Mutex<NameMap<Watch>>,
+    latest_poll: LatestPoll,
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
     id_columns: IdColumns,
@@ -92,9 +94,8 @@ impl StoreHandle {
         let clock =
             other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
         Self::build(
-            Arc::new(store),
+            Locations::new(Arc::new(store), WatermarkOptions::default()),
             clock,
-            WatermarkOptions::default(),
             IdColumns::default(),
             |_, _| Box::new(Unprotected),
         )
@@ -113,8 +114,8 @@ impl StoreHandle {
     }
 
     fn renew(&self, options: WatermarkOptions, columns: IdColumns) -> Self {
-        let store = self.store().clone();
-        Self::build(store, self.clock().clone(), options, columns, |locations, clock| {
+        let locations = self.0.locations.renew(options);
+        Self::build(locations, self.clock().clone(), columns, |locations, clock| {
             self.0.protections.renew(locations, clock)
         })
     }
@@ -138,13 +139,13 @@ impl StoreHandle {
 
     /// Creates a handle without contacting the store.
     pub(crate) fn build(
-        store: Arc<dyn Store>,
+        locations: Locations,
         clock: Arc<dyn Clock>,
-        options: WatermarkOptions,
         id_columns: IdColumns,
         protections: impl FnOnce(&Arc<Locations>, &Arc<dyn Clock>) -> Box<dyn Protections>,
     ) -> Self {
-        let locations = Arc::new(Locations::new(store.clone(), options));
+        let store = locations.store.clone();
+        let locations = Arc::new(locations);
         let location = store.location().into();
         let tasks = Tasks::default();
         let records = Arc::new(RecordQueue::new(store.clone(), clock.clone(), tasks.clone()));
@@ -157,6 +158,7 @@ impl StoreHandle {
                 checking: Mutex::default(),
                 states: sync::Mutex::default(),
                 watches: sync::Mutex::default(),
+                latest_poll: LatestPoll::default(),
                 records,
                 protections: protections(&locations, &clock),
                 locations,
@@ -221,6 +223,11 @@ impl StoreHandle {
         };
         let mut nodes = poll.await;
         nodes.refusal.take().map_or(Ok(nodes), Err)
+    }
+
+    /// Returns a poll of the store's nodes that has only just arrived, if it has any nodes.
+    pub(crate) async fn recent_poll(&self) -> Option<Poll> {
+        self.0.latest_poll.refresh(&**self.store(), &**self.clock()).await
     }
 
     pub(crate) fn has_independent_store(&self) -> bool {

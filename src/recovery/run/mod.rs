@@ -241,7 +241,7 @@ impl Timeouts {
 
     /// Fails if `error`, the result of the next sequence, shows the store to be unavailable.
     fn check(&mut self, error: Option<&Error>) -> Result<(), Error> {
-        match error.filter(|error| error.is_retryable() || error.is_unknown()) {
+        match error.filter(|error| error.is_transient()) {
             Some(error) if self.consecutive + 1 >= Self::MAX => return Err(error.clone()),
             Some(_) => self.consecutive += 1,
             None => self.consecutive = 0,

@@ -23,6 +23,9 @@ use crate::values::{LamportTimestamp, SequenceName};
 /// How many of the latest records are searched for the largest block, on each of two days.
 const RECORDS_PER_DAY: u32 = 100;
 
+const ONLY_COPY: &str = "one of its replicas was replaced, and another is down or was replaced too, \
+    so the last one may lack any number of writes";
+
 /// How far a row skips.
 #[derive(Clone, Copy)]
 enum Margin {
@@ -98,6 +101,9 @@ impl Worker {
         }
 
         let is_skipped = is_synced || shows_skip(&row, losses);
+        if !is_skipped && self.may_lack_only_copy(name, losses).await? {
+            return Ok(Outcome::Refused(ONLY_COPY.to_owned()));
+        }
         let margin =
             if is_skipped { Margin::Skipped } else { self.margin(&catalog, &plan).await? };
 
@@ -149,7 +155,7 @@ impl Worker {
         Ok(Margin::Estimated(margin_for(&recent, plan.evidence.definition.unwrap_or_default())))
     }
 
-    /// Returns how far `row` is behind the last known position, if it has lost only reservations
+    /// Returns how far `row` is behind the last known position, if it has lost only writes
     /// that were not known to be on disk. S33 holds back those that the margin does not cover.
     fn lost_unsynced(&self, name: &SequenceName, row: &Row) -> Option<u64> {
         let definition = row.definition();
@@ -163,8 +169,10 @@ impl Worker {
 
         let known = self.store.tracked(name)?.row()?.timestamp;
         let is_reservation = Tag::of(known.node).recovery_time().is_none();
-        let is_lost = is_reservation && definition.is_beyond(known.value, value);
-        is_lost.then(|| definition.ids_between(value, known.value))
+        let ids = definition.ids_between(value, known.value);
+        // `pass_lost_skip` deals with one lost skip, but would take several for a restore.
+        let is_lost = definition.is_beyond(known.value, value);
+        (is_lost && (is_reservation || ids >= MARGIN_IDS)).then_some(ids)
     }
 
     /// Recovers a stopped sequence if the only writes that its row has lost are skips. Ignores any

@@ -9,6 +9,7 @@
 //! wrong with the sequence itself.
 
 mod advance;
+mod only_copy;
 mod pass;
 mod progress;
 mod schedule;
@@ -126,7 +127,7 @@ impl Worker {
             return Ok(());
         }
         self.save_nodes(losses, saved).await?;
-        let swept = self.sweep(self.queue().due(), losses).await;
+        let swept = self.sweep(self.queue().due(), losses, || ()).await;
         swept.and(self.save_ring(losses).await)
     }
 
@@ -135,10 +136,11 @@ impl Worker {
         let used = BTreeSet::from_iter(self.store.tracked_names());
         let others = async {
             let names = self.names_in_service().await?;
-            self.sweep(&names - &used, losses).await
+            self.sweep(&names - &used, losses, || self.guard.set_swept(losses)).await
         };
 
-        let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
+        let (skipped, others) = join(self.sweep(used.clone(), losses, || ()), others).await;
+        self.guard.set_swept(losses);
         skipped.and(others)?;
         self.guard.release_all(losses);
         Ok(())
@@ -173,6 +175,7 @@ impl Worker {
                 return Ok(());
             }
 
+            self.hear_survivors(name).await?;
             let outcome = self.retry_or_refuse(|is_last| self.skip(name, losses, is_last)).await?;
             if matches!(outcome, Outcome::Refused(_)) {
                 self.stop(name, losses).await?;
@@ -292,7 +295,7 @@ impl Worker {
         let mut attempts = 1;
         loop {
             match Box::pin(attempt(attempts == ATTEMPTS)).await {
-                Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+                Err(error) if error.is_transient() => return Err(error),
                 Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
                 // This says nothing about the sequence: `lseq init` may be creating the tables.
                 Err(error @ Error::Refused { .. }) => return Err(error),

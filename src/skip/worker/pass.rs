@@ -167,7 +167,7 @@ impl Worker {
         }
         match self.catalog().retry(&|until| request(until)).await {
             // No retry helps with a corrupt row, and reservations report that themselves.
-            Err(error) if !error.is_retryable() && !error.is_unknown() => Ok(T::default()),
+            Err(error) if !error.is_transient() => Ok(T::default()),
             result => result,
         }
     }

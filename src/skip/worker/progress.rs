@@ -25,7 +25,8 @@ impl Worker {
         }
 
         // The nodes of a loss that was only presumed have no new start time.
-        let restarted = losses.nodes.iter().find(|(_, node)| node.started >= losses.at);
+        let restarted = losses.clocks.started_since(losses.at);
+        let restarted = restarted.and_then(|id| losses.nodes.get_key_value(&id));
         let Some((id, node)) = restarted else { return Ok(false) };
 
         // Until a client has finished, one read gives the answer for a cluster of any size.
@@ -51,9 +52,7 @@ impl Worker {
             return false;
         }
 
-        let catalog = self.catalog();
-        let read = catalog.retry(&|until| self.store.store().read(name, until)).await;
-        let Ok(Some(row)) = read else { return false };
+        let Ok(Some(row)) = self.guard.probe_disks(name).await else { return false };
         shows_skip(&row, losses) && self.guard.is_on_disk(losses.era, name, &row).await
     }
 

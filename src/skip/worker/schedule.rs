@@ -6,6 +6,7 @@
 //! limited number of places for concurrent recoveries.
 
 use std::collections::BTreeSet;
+use std::future::ready;
 use std::sync::Mutex;
 
 use futures_util::{StreamExt as _, stream};
@@ -18,12 +19,12 @@ use crate::runtime::{ClientRng, lock};
 use crate::values::SequenceName;
 
 /// How many sequences a sweep examines at a time. Callers get as many again.
-const CONCURRENCY: usize = 8;
+const CONCURRENCY: u32 = 8;
 
 impl Worker {
     /// Recovers the sequences that callers wait for, until the future is dropped.
     pub(super) async fn serve_callers(&self) {
-        let permits = &Semaphore::new(CONCURRENCY);
+        let permits = &Semaphore::new(CONCURRENCY as usize);
         let requests = stream::repeat(()).then(|()| async {
             let permit = permits.acquire().await.ok();
             loop {
@@ -46,12 +47,14 @@ impl Worker {
     }
 
     /// Recovers `names`, several at a time. If any of them fail, returns the latest error.
+    /// Calls `on_written` when the remaining ones only wait for the disks.
     pub(super) async fn sweep(
         &self,
         names: BTreeSet<SequenceName>,
         losses: &Losses,
+        on_written: impl FnOnce(),
     ) -> Result<(), Error> {
-        let permits = &Semaphore::new(CONCURRENCY);
+        let permits = &Semaphore::new(CONCURRENCY as usize);
         let failures = &Mutex::new(Vec::new());
 
         let mut names = Vec::from_iter(names);
@@ -60,12 +63,21 @@ impl Worker {
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
 
+        // A recovery gives up its permit before it waits for the disks.
+        let end = stream::once(async {
+            drop(permits.acquire_many(CONCURRENCY).await);
+            on_written();
+            None
+        });
+
         let recoveries = stream::iter(names)
-            .then(|name| async { (name, permits.acquire().await.ok()) })
+            .then(|name| async { Some((name, permits.acquire().await.ok())) })
+            .chain(end)
+            .filter_map(ready)
             .for_each_concurrent(None, |(name, mut permit)| async move {
                 // After this many failures, the store is probably unavailable. Leave out the
                 // remaining sequences, which would each wait for their timeout too.
-                if lock(failures).len() >= 2 * CONCURRENCY {
+                if lock(failures).len() >= 2 * CONCURRENCY as usize {
                     return;
                 }
 

@@ -10,11 +10,10 @@ use super::CqlStore;
 use super::schema::query::Query;
 use super::sync_period::{self, Periods};
 use super::topology::Coordinator;
-use crate::error::Suggestion;
 use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
 use crate::server::Product;
-use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused};
+use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused, unwatchable};
 
 /// A role needs no grant for this. The generation is the node's start time in seconds.
 const STATUS: &str = "SELECT host_id, gossip_generation, toUnixTimestamp(now()) \
@@ -29,7 +28,7 @@ impl CqlStore {
         let topology = match self.discovery.topology(deadline).await {
             Ok(topology) => topology,
             Err(error) => {
-                let refusal = if error.is_transient() { error } else { unwatchable(&error) };
+                let refusal = if error.is_transient() { error } else { no_start_time(&error) };
                 // Report one silent placeholder, because a result without any node would look like
                 // a store that cannot lose writes.
                 return Nodes { refusal: Some(refusal), ..Nodes::silent([Uuid::nil()]) };
@@ -71,7 +70,7 @@ impl CqlStore {
         if nodes.all.values().all(Option::is_none) {
             let mut errors = responses.into_iter().filter_map(Result::err);
             let permanent = errors.find(|error| !error.is_transient());
-            nodes.refusal = permanent.as_ref().map(unwatchable);
+            nodes.refusal = permanent.as_ref().map(no_start_time);
         }
 
         // Nodes that the driver does not know cannot be asked, which needs another remedy than
@@ -157,15 +156,8 @@ fn unknown_to_driver(count: usize) -> StoreError {
     )
 }
 
-fn unwatchable(cause: &StoreError) -> StoreError {
-    let message =
-        format!("crashes cannot be detected, because no node reports its start time: {cause}");
-    refused(message).with_hint(format!(
-        "connect to the nodes without a proxy, or set LSEQ_WATERMARK_STORE to a SQL database \
-             and run {}. To accept instead that a crash can repeat IDs, add `--protection off` to \
-             that command",
-        Suggestion::Init
-    ))
+fn no_start_time(cause: &StoreError) -> StoreError {
+    unwatchable(&format!("no node reports its start time: {cause}"))
 }
 
 #[cfg(test)]

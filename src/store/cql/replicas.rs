@@ -151,6 +151,11 @@ async fn read_partition(
             let rows = executor.read_if_available(action, node, key, deadline).await?;
             Ok(reply(rows.as_deref(), |_: &Creation| None))
         }
+        Partition::Lease => {
+            let action = choose(Action::ReadLeaseQuorum, Action::ReadLeaseAll);
+            let rows = executor.read_if_available(action, node, key, deadline).await?;
+            Ok(reply(rows.as_deref(), |_: &Lease| None))
+        }
         Partition::Watermarks => {
             let action = choose(Action::ReadWatermark, Action::ReadWatermarkAll);
             let mut found = Reply::Absent;

@@ -104,6 +104,7 @@ pub(super) enum Action {
     WriteSyncPeriod,
 
     ReadLease,
+    ReadLeaseQuorum,
     ReadLeaseAll,
     PeekLease,
     /// Grants a lease that has no row.
@@ -176,7 +177,7 @@ impl Action {
             Self::WriteProtection => "noting the protection",
             Self::ReadSyncPeriod => "reading the recorded sync period",
             Self::WriteSyncPeriod => "recording the sync period",
-            Self::ReadLease | Self::PeekLease => "reading the lease",
+            Self::ReadLease | Self::ReadLeaseQuorum | Self::PeekLease => "reading the lease",
             Self::GrantFirst | Self::GrantPartial | Self::GrantNext => "acquiring the lease",
             Self::Renew => "renewing the lease",
             Self::Free => "freeing the lease",
@@ -217,6 +218,7 @@ impl Action {
             | Self::ReadSyncPeriod
             | Self::WriteSyncPeriod => Tables::META,
             Self::ReadLease
+            | Self::ReadLeaseQuorum
             | Self::ReadLeaseAll
             | Self::PeekLease
             | Self::GrantFirst
@@ -330,7 +332,7 @@ impl Action {
             Self::ReadSyncPeriod => read_meta(SYNC_PERIOD_KEY),
             Self::WriteSyncPeriod => write_meta(SYNC_PERIOD_KEY),
 
-            Self::ReadLease | Self::ReadLeaseAll | Self::PeekLease => {
+            Self::ReadLease | Self::ReadLeaseQuorum | Self::ReadLeaseAll | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")
             }
             // An INSERT would write a row marker without a TTL, leaving a row of nulls when a free

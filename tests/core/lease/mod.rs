@@ -1,4 +1,5 @@
 //! Lease tests in virtual time: rules L1 to L10, and bugs reported against other lock services.
+//! `replicas/ring/leases.rs` has those of L11 and L12.
 
 mod connection;
 mod known_issues;

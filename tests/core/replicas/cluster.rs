@@ -9,8 +9,8 @@ use lamport_seq::__private::store::{
     Level, Nodes, Partition, ProtectionNote, ReplicaRead, Replicas, Reply, Ring,
 };
 use lamport_seq::store::{
-    Change, DurableWatermark, Listed, Notices, Row, Store, StoreError, StoreErrorKind, StoreFuture,
-    StoreIdentity, Swapped, Upkeep, WatermarkStore,
+    Change, DurableWatermark, LeaseChange, LeaseRow, Listed, Notices, Row, Store, StoreError,
+    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{LamportTimestamp, SequenceName};
@@ -34,6 +34,7 @@ pub(super) struct Tables {
     /// The other columns.
     pub(super) definitions: BTreeMap<SequenceName, Cell<Row>>,
     pub(super) creations: BTreeMap<SequenceName, Cell<Uuid>>,
+    pub(super) leases: BTreeMap<SequenceName, Cell<LeaseRow>>,
     pub(super) watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
     /// The protection that `lseq_meta` names.
     pub(super) note: Option<Cell<String>>,
@@ -70,6 +71,10 @@ pub(super) struct State {
     pub(super) unseen: BTreeSet<usize>,
     /// The nodes that answer no reads, although the cluster regards them as up.
     pub(super) frozen: BTreeSet<usize>,
+    /// The nodes whose disks have stalled, and when each of them last synced.
+    pub(super) stalled: BTreeMap<usize, Instant>,
+    /// By how many seconds the clock of each node is ahead.
+    pub(super) skews: Vec<i64>,
     /// The nodes that have left the cluster.
     pub(super) removed: BTreeSet<usize>,
     /// The running node that each of these coordinators wrongly regards as down.
@@ -79,11 +84,15 @@ pub(super) struct State {
     /// These imitate a coordinator that does not know the tables yet.
     pub(super) rejects_replica_reads: bool,
     pub(super) rejects_next_watermark_read: bool,
+    /// Cuts off the holders of leases.
+    pub(super) rejects_renewals: bool,
     /// If unset, every node holds all rows.
     pub(super) ring: Option<Arc<Ring>>,
     pub(super) replicas: usize,
     /// The node that a quorum leaves out while all are up. It receives no writes either.
     pub(super) slowest: Option<usize>,
+    /// Further nodes that receive no writes.
+    pub(super) deaf: BTreeSet<usize>,
     /// Makes the next reservation reach only the slowest node.
     pub(super) loses_next_swap: bool,
     /// Delays the next reservation on its way to the replicas.
@@ -116,22 +125,22 @@ type Column<T> = fn(&mut Tables) -> &mut BTreeMap<SequenceName, Cell<T>>;
 
 impl Request<'_> {
     /// Returns the latest cell, and repairs the replicas that were read.
-    fn read<T: Copy>(&mut self, column: Column<T>, name: &SequenceName) -> Option<T> {
+    fn read<T: Clone>(&mut self, column: Column<T>, name: &SequenceName) -> Option<T> {
         let tables = &mut self.state.tables;
         let cells =
-            self.nodes.iter().filter_map(|node| column(&mut tables[*node]).get(name).copied());
+            self.nodes.iter().filter_map(|node| column(&mut tables[*node]).get(name).cloned());
         let latest = cells.max_by_key(|(time, _)| *time)?;
         for node in &self.nodes {
-            column(&mut tables[*node]).insert(name.clone(), latest);
+            column(&mut tables[*node]).insert(name.clone(), latest.clone());
         }
         Some(latest.1)
     }
 
-    fn write<T: Copy>(&mut self, column: Column<T>, name: &SequenceName, value: T) {
+    fn write<T: Clone>(&mut self, column: Column<T>, name: &SequenceName, value: T) {
         self.state.clock += 1;
         let cell = (self.state.clock, value);
         for node in &self.writers {
-            column(&mut self.state.tables[*node]).insert(name.clone(), cell);
+            column(&mut self.state.tables[*node]).insert(name.clone(), cell.clone());
         }
     }
 
@@ -152,6 +161,10 @@ impl Request<'_> {
 
     fn creation(&mut self, name: &SequenceName) -> Option<Uuid> {
         self.read(|tables| &mut tables.creations, name)
+    }
+
+    fn lease(&mut self, name: &SequenceName) -> Option<LeaseRow> {
+        self.read(|tables| &mut tables.leases, name)
     }
 
     /// Merges the replicas' watermarks into `merged`, and gives each replica the result.
@@ -196,11 +209,15 @@ impl Cluster {
             started: vec![Some(1); count],
             unseen: BTreeSet::new(),
             frozen: BTreeSet::new(),
+            stalled: BTreeMap::new(),
+            skews: vec![0; count],
             removed: BTreeSet::new(),
+            deaf: BTreeSet::new(),
             regarded_as_down: BTreeMap::new(),
             fails_at_all: false,
             rejects_replica_reads: false,
             rejects_next_watermark_read: false,
+            rejects_renewals: false,
             swap_delay: None,
             replay: None,
             conflicts: 0,
@@ -258,6 +275,22 @@ impl Cluster {
         };
         self.await_frozen(level, &readers, deadline).await?;
         Ok(Request { state: self.state(), nodes: readers, writers })
+    }
+
+    /// Like [`request`](Self::request), for one that the replicas write to their commit logs. That
+    /// includes a serial read, for which they record a Paxos promise.
+    async fn logged_request(
+        &self,
+        key: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Request<'_>> {
+        let mut request = self.request(Level::Quorum, Some(key), deadline).await?;
+        let writers = request.state.without_blocked(&request.writers, key);
+        request.writers = writers.ok_or_else(no_response)?;
+        if !request.nodes.iter().all(|node| request.writers.contains(node)) {
+            request.nodes = request.writers.clone();
+        }
+        Ok(request)
     }
 
     /// Like [`request`](Self::request), but returns `None` if too few replicas count as alive.
@@ -358,7 +391,7 @@ impl Interceptor for Cluster {
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
         self.state().serial_reads += 1;
-        self.read_quorum(name, deadline).await
+        Ok(self.logged_request(name, deadline).await?.row(name))
     }
 
     async fn read_quorum(
@@ -390,7 +423,7 @@ impl Interceptor for Cluster {
         replaces: Option<Uuid>,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
+        let mut request = self.logged_request(name, deadline).await?;
         if request.creation(name) != replaces {
             return Ok(CONFLICT);
         }
@@ -404,7 +437,7 @@ impl Interceptor for Cluster {
         row: &Row,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
+        let mut request = self.logged_request(name, deadline).await?;
         if request.row(name).is_some() {
             return Ok(CONFLICT);
         }
@@ -425,7 +458,7 @@ impl Interceptor for Cluster {
             sleep(delay).await;
         }
 
-        let mut request = self.request(Level::Quorum, Some(name), deadline).await?;
+        let mut request = self.logged_request(name, deadline).await?;
         if let Some(proposal) = request.state.replay.take() {
             request.state.clock += 1;
             request.write(|tables| &mut tables.timestamps, name, proposal);
@@ -446,6 +479,37 @@ impl Interceptor for Cluster {
         Ok(Swapped::Applied)
     }
 
+    async fn read_lease(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Option<LeaseRow>> {
+        Ok(self.logged_request(name, deadline).await?.lease(name))
+    }
+
+    async fn peek_lease(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> StoreResult<Option<LeaseRow>> {
+        Ok(self.request(Level::Quorum, Some(name), deadline).await?.lease(name))
+    }
+
+    async fn swap_lease(
+        &self,
+        name: &SequenceName,
+        change: &LeaseChange,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        let mut request = self.logged_request(name, deadline).await?;
+        if request.state.rejects_renewals && matches!(change, LeaseChange::Renew { .. }) {
+            return Err(no_response());
+        }
+        let Some(new) = change.of(request.lease(name).as_ref()) else { return Ok(CONFLICT) };
+        request.write(|tables| &mut tables.leases, name, new);
+        Ok(Swapped::Applied)
+    }
+
     async fn list(
         &self,
         after: Option<&SequenceName>,
@@ -454,7 +518,12 @@ impl Interceptor for Cluster {
     ) -> StoreResult<Vec<Listed>> {
         let mut request = self.request(Level::Quorum, None, deadline).await?;
         let names = request.names(|tables| &mut tables.timestamps, after).into_iter();
-        Ok(names.map(|name| Listed { row: Ok(request.row(&name).unwrap()), name }).collect())
+        let listed = names.filter_map(|name| {
+            // A listing reads only a quorum of each row's replicas.
+            request.nodes = request.state.participants(Level::Quorum, Some(&name))?.readers;
+            Some(Listed { row: Ok(request.row(&name)?), name })
+        });
+        Ok(listed.collect())
     }
 
     async fn list_creations(
@@ -521,6 +590,7 @@ impl Replicas for Cluster {
             let found = match read.partition {
                 Partition::Row => request.row(name).map(|row| Some(row.timestamp)),
                 Partition::Creation => request.creation(name).map(|_| None),
+                Partition::Lease => request.lease(name).map(|_| None),
                 Partition::Watermarks => {
                     request.watermarks("", name, Vec::new()).pop().map(|_| None)
                 }
@@ -606,11 +676,7 @@ impl WatermarkStore for Cluster {
         Box::pin(async move {
             self.require(Schema::HasWatermarks)?;
             let key = partition(scope, name);
-            self.request(Level::Quorum, Some(&key), deadline).await?.watermarks(
-                scope,
-                name,
-                vec![watermark],
-            );
+            self.logged_request(&key, deadline).await?.watermarks(scope, name, vec![watermark]);
             if let Some(survivors) = &mut self.state().survivors {
                 let key = (scope.to_owned(), name.clone());
                 watermark.merge_into(survivors.watermarks.entry(key).or_default());

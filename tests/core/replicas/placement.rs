@@ -2,11 +2,15 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use lamport_seq::__private::store::{Level, NodeStatus, Nodes, Partition, Silence};
 use lamport_seq::SequenceName;
 
 use super::cluster::State;
+
+/// Cassandra acknowledges no write while its last sync is older than this.
+const MAX_SYNC_LAG: Duration = Duration::from_secs(15);
 
 /// The nodes that take part in a request.
 pub(super) struct Participants {
@@ -25,7 +29,7 @@ pub(super) fn partition(scope: &str, name: &SequenceName) -> SequenceName {
 /// Returns a name whose replicas hold a partition of the sequence `name`.
 pub(super) fn key_of(partition: Partition, name: &SequenceName) -> SequenceName {
     match partition {
-        Partition::Row | Partition::Creation => name.clone(),
+        Partition::Row | Partition::Creation | Partition::Lease => name.clone(),
         Partition::Watermarks => self::partition("", name),
     }
 }
@@ -59,7 +63,7 @@ impl State {
 
         let mut writers = up.clone();
         if level == Level::Quorum && up.len() == self.replicas {
-            writers.retain(|node| Some(*node) != self.slowest);
+            writers.retain(|node| Some(*node) != self.slowest && !self.deaf.contains(node));
         }
 
         let mut readers = writers.clone();
@@ -70,6 +74,24 @@ impl State {
             readers.truncate(required);
         }
         Some(Participants { readers, writers })
+    }
+
+    /// Returns the replicas that acknowledge a write, or `None` if they are no quorum. Those that
+    /// are not among the chosen `writers` step in only for nodes that wait for their disks.
+    pub(super) fn without_blocked(
+        &self,
+        writers: &[usize],
+        key: &SequenceName,
+    ) -> Option<Vec<usize>> {
+        let is_blocked =
+            |node: &usize| self.stalled.get(node).is_some_and(|at| at.elapsed() > MAX_SYNC_LAG);
+        if !writers.iter().any(is_blocked) {
+            return Some(writers.to_vec());
+        }
+
+        let mut others = self.holders(key);
+        others.retain(|node| self.started[*node].is_some() && !is_blocked(node));
+        (others.len() > self.replicas / 2).then_some(others)
     }
 
     /// Returns the replicas that a coordinator reads, or `None` if it regards too few as alive.
@@ -85,8 +107,10 @@ impl State {
             self.started[*node].is_some() && self.regarded_as_down.get(&coordinator) != Some(node)
         });
 
-        // Given a choice, a coordinator need not read its own replica.
-        alive.sort_by_key(|node| (self.frozen.contains(node), *node == coordinator));
+        // Given a choice, a coordinator need not read its own replica, or one that has the write.
+        let written = |node: usize| self.tables[node].timestamps.get(key).map(|cell| cell.0);
+        alive
+            .sort_by_key(|node| (self.frozen.contains(node), *node == coordinator, written(*node)));
         alive.get(..required).map(<[_]>::to_vec)
     }
 
@@ -104,7 +128,8 @@ impl State {
     pub(super) fn poll(&self, now: i64) -> Nodes {
         let status = |node: usize| {
             let started = self.started[node].filter(|_| !self.unseen.contains(&node))?;
-            Some(NodeStatus::new(started, now, NodeStatus::DEFAULT_SYNC_PERIOD))
+            let skew = self.skews[node];
+            Some(NodeStatus::new(started + skew, now + skew, NodeStatus::DEFAULT_SYNC_PERIOD))
         };
         let nodes = (0..self.started.len()).filter(|node| !self.removed.contains(node));
         let all = nodes.clone().map(|node| (self.host_ids[node], status(node))).collect();

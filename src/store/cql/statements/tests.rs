@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 63] = [
+const ALL: [Action; 64] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -65,6 +65,7 @@ const ALL: [Action; 63] = [
     Action::ReadCreationQuorum,
     Action::WriteTicket,
     Action::ReadTickets,
+    Action::ReadLeaseQuorum,
 ];
 
 #[test]

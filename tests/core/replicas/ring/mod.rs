@@ -1,5 +1,11 @@
 //! Real clients on more nodes than replicas, which lose their unsynced writes in a crash (S24).
 
+mod clocks;
+mod disks;
+mod hazards;
+mod leases;
+mod many_replicas;
+mod replacements;
 mod rules;
 mod simulation;
 mod suspects;
@@ -8,12 +14,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use lamport_seq::__private::store::{Partition, Ring};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::*;
 
 /// The number of IDs that a skip leaves out.
 const SKIP: i64 = 1_000_000;
+
+/// Returns the definition of a sequence that is too small to skip ahead.
+fn small() -> Definition {
+    Definition::builder().max_value(999_999).build().unwrap()
+}
 
 /// Spreads the names evenly over the ring.
 fn token_of(partition: Partition, name: &SequenceName) -> i64 {
@@ -105,7 +117,26 @@ impl Large {
     }
 
     fn sync(&self) {
-        self.disks.lock().unwrap().clone_from(&self.cluster.state().tables);
+        sync(&self.cluster, &self.disks);
+    }
+
+    /// Lets the disks of these nodes finish one more sync, and none after that.
+    fn stall(&self, nodes: &[usize]) {
+        self.sync();
+        self.cluster.state().stalled.extend(nodes.iter().map(|node| (*node, Instant::now())));
+    }
+
+    /// Replaces a node with a new one, which streams its data from `source` alone.
+    fn replace(&self, node: usize, source: usize) {
+        let started = self.cluster.now();
+        {
+            let mut state = self.cluster.state();
+            state.tables[node] = state.tables[source].clone();
+            state.host_ids[node] = Uuid::from_u128(1000 + state.host_ids[node].as_u128());
+            state.started[node] = Some(started);
+        }
+        self.place_rows();
+        self.sync();
     }
 
     /// Makes all nodes sync every 10 seconds from now on, like Cassandra by default.
@@ -115,7 +146,7 @@ impl Large {
         tokio::spawn(async move {
             loop {
                 sleep(10 * SECOND).await;
-                disks.lock().unwrap().clone_from(&cluster.state().tables);
+                sync(&cluster, &disks);
             }
         });
     }
@@ -125,6 +156,7 @@ impl Large {
         let mut state = self.cluster.state();
         for &node in nodes {
             state.started[node] = None;
+            state.stalled.remove(&node);
             state.tables[node] = disks[node].clone();
         }
     }
@@ -157,6 +189,18 @@ impl Large {
         self.start_nodes(nodes).await;
     }
 
+    /// Like [`create_on`](Self::create_on), and issues ID 1, which is not on disk afterward.
+    async fn used_on(&self, first: usize) -> String {
+        let text = self.create_on(first, Definition::default()).await;
+        assert_eq!(self.alloc(&text).await.unwrap(), 1);
+        text
+    }
+
+    /// Reserves `count` IDs through a new client, and returns the last.
+    async fn take(&self, text: &str, count: u64) -> Result<i64, Error> {
+        Ok(open_sequence(&self.cluster.connect(), text).await?.reserve(count).await?.last())
+    }
+
     /// Runs a command, which exits as soon as it has its ID.
     async fn alloc(&self, text: &str) -> Result<i64, Error> {
         command(self.cluster.connect(), text).await
@@ -181,11 +225,20 @@ impl Large {
     fn has_recorded(&self, node: usize) -> bool {
         let state = self.cluster.state();
         let id = state.host_ids[node].to_string();
-        let started = state.started[node].unwrap();
+        let started = state.started[node].unwrap() + state.skews[node];
         let entries = state.tables.iter().flat_map(|tables| &tables.watermarks);
         entries
             .filter(|((_, name), _)| name.as_str() == id)
             .any(|(_, entry)| entry[0].row.timestamp.value / 2 == started)
+    }
+}
+
+/// Writes the data of each node to its disk, unless that has stalled.
+fn sync(cluster: &Cluster, disks: &Mutex<Vec<Tables>>) {
+    let mut disks = disks.lock().unwrap();
+    let state = cluster.state();
+    for node in (0..disks.len()).filter(|node| !state.stalled.contains_key(node)) {
+        disks[node].clone_from(&state.tables[node]);
     }
 }
 

@@ -1,22 +1,8 @@
 //! One case for each part of the rule.
 
 use test_support::assert_contains;
-use tokio::time::Instant;
 
 use super::*;
-
-fn small() -> Definition {
-    Definition::builder().max_value(999_999).build().unwrap()
-}
-
-impl Large {
-    /// Like [`create_on`](Self::create_on), and issues ID 1, which is not on disk afterward.
-    async fn used_on(&self, first: usize) -> String {
-        let text = self.create_on(first, Definition::default()).await;
-        assert_eq!(self.alloc(&text).await.unwrap(), 1);
-        text
-    }
-}
 
 #[tokio::test(start_paused = true)]
 async fn s24_only_the_rows_of_both_crashed_nodes_skip_or_stop() {
@@ -221,6 +207,25 @@ async fn s24_short_commands_together_finish_the_skips() {
     for text in on_both {
         assert_eq!(large.skips(&text).await, 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_two_commands_finish_the_skips_on_a_slow_cluster() {
+    let large = Large::start(6, 3).await;
+    let beside = large.create_on(3, Definition::default()).await;
+    let on_one = large.used_on(1).await;
+    large.cluster.create_many(60).await;
+    large.sync_periodically();
+    large.crash(&[0, 1]).await;
+
+    large.cluster.state().round_trip = Duration::from_millis(150);
+    for _ in 0..2 {
+        assert_eq!(large.skips(&beside).await, 0);
+        sleep(MINUTE).await;
+    }
+
+    large.crash(&[2]).await;
+    assert_eq!(large.skips(&on_one).await, 0);
 }
 
 #[tokio::test(start_paused = true)]

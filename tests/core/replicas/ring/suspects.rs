@@ -2,7 +2,6 @@
 
 use lamport_seq::LamportTimestamp;
 use test_support::{SharedBuffer, assert_contains, assert_matches};
-use tokio::time::Instant;
 
 use super::*;
 
@@ -125,6 +124,17 @@ async fn s42_callers_wait_beyond_their_timeout_until_a_dead_replica_counts_as_do
         assert_matches!(began.elapsed().as_secs(), 22..=25);
         assert_eq!(log.text().matches(WAIT).count(), 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s42_a_creation_waits_beyond_its_timeout_until_a_dead_replica_counts_as_down() {
+    let large = Large::start(3, 3).await;
+    let (client, _) = large.serve(large.cluster.connect(), &[]).await;
+    large.freeze(CRASHED);
+    large.detect_after(28 * SECOND);
+    sleep(6 * SECOND).await;
+
+    client.catalog().create("orders", Definition::default()).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -340,14 +350,7 @@ async fn s38_a_replaced_node_is_repaired_before_its_ring_is_recorded() {
     let text = large.create_on(0, Definition::default()).await;
     large.miss_write(&text, 1).await;
 
-    let started = large.cluster.now();
-    {
-        let mut state = large.cluster.state();
-        state.tables[CRASHED] = state.tables[LAGGING].clone();
-        state.host_ids[CRASHED] = Uuid::max();
-        state.started[CRASHED] = Some(started);
-    }
-    large.place_rows();
+    large.replace(CRASHED, LAGGING);
     assert_eq!(large.alloc(&other).await.unwrap(), 1);
 
     large.sync();

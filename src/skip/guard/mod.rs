@@ -6,6 +6,9 @@
 //! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
 //! A sequence whose own replicas had no loss needs no release (S24).
 
+mod replicas;
+mod state;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,17 +17,15 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
-use super::checkpoint::SyncProgress;
-use super::reachability::UNREACHABLE_HINT;
-use super::suspects::Waits;
-use crate::crashes::{
-    Era, Finding, Losses, LostRows, MIN_RESTART, POLL_TIMEOUT, Pass, Restarts, Survey,
-};
+use self::state::State;
+pub(super) use self::state::View;
+use super::disks::{Disks, SyncProgress};
+use crate::crashes::{Era, Finding, Losses, MIN_RESTART, POLL_TIMEOUT};
 use crate::evidence::declaration::refused;
 use crate::evidence::{Declaration, Locations};
 use crate::protocol::obstacle::ways_to_allow_keys;
 use crate::runtime::{Clock, TIMEOUT, lock};
-use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
+use crate::store::{NodeStatus, Nodes, StoreError, Token};
 use crate::values::SequenceName;
 
 /// The longest pause between two looks at the guard.
@@ -35,28 +36,8 @@ pub(super) struct Recorded {
     pub(super) start_times: BTreeMap<Uuid, NodeStatus>,
     /// The checksum of a ring (S24).
     pub(super) ring: Option<Uuid>,
-}
-
-/// A poll to which enough nodes have responded to rule out an unnoticed loss.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct View {
-    /// When it was requested, on the client's clock.
-    requested: Duration,
-    /// When it was taken, on the nodes' clocks.
-    pub(super) time: i64,
-    /// The time of the latest restart or possible loss, on the same clocks.
-    pub(super) disturbed: i64,
-    /// How long an acknowledged write may take to reach the disks.
-    pub(super) sync_time: Duration,
-    /// The checksum of its ring.
-    ring: Option<Uuid>,
-}
-
-impl View {
-    /// Returns whether the nodes were seen running after they had synced what was `written` then.
-    pub(super) fn is_synced(&self, written: Duration) -> bool {
-        self.requested >= written + self.sync_time
-    }
+    /// Whether several nodes are new to all clients, and others have left the cluster.
+    pub(super) may_hide_replacements: bool,
 }
 
 /// Tracks the nodes' restarts for one store handle, and decides which sequences may reserve.
@@ -68,136 +49,6 @@ pub(super) struct Guard {
     /// Notified whenever a caller relies on the view, which causes one more poll.
     pub(super) demand: Notify,
     state: Mutex<State>,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    /// The number of the current era.
-    era: u64,
-    restarts: Restarts,
-    latest_poll: Option<Nodes>,
-    view: Option<View>,
-    /// The rows that `view` does not cover.
-    unwatched: BTreeSet<Rows>,
-    /// The latest view that covered all rows.
-    complete_view: Option<View>,
-    /// Why the nodes cannot be watched.
-    refusal: Option<StoreError>,
-    /// Why the worker cannot release the sequences.
-    obstacle: Option<StoreError>,
-    /// How far each sequence is on disk (S33).
-    synced: BTreeMap<SequenceName, SyncProgress>,
-    /// When each sequence last began to wait for the disk.
-    waits: BTreeMap<SequenceName, Instant>,
-    /// The waits until the cluster regards silent nodes as down (S42).
-    replica_waits: Waits,
-    /// Whether the journal may lack a start time or the ring, and the worker is dealing with that.
-    is_recording: bool,
-    losses: u64,
-    loss_time: i64,
-    /// The rows that have had a loss since all sequences were last dealt with.
-    lost: Arc<LostRows>,
-    /// The number of losses after which all sequences were dealt with.
-    settled: Option<u64>,
-    /// The sequences that were dealt with after their latest loss.
-    released: BTreeSet<SequenceName>,
-    /// How often callers have asked for each sequence that was not available.
-    wanted: BTreeMap<SequenceName, u64>,
-}
-
-impl State {
-    /// Returns the current era, for this sequence or for all.
-    fn era_of(&self, name: Option<&SequenceName>) -> Era {
-        let ring = self.restarts.ring.as_ref();
-        Era { number: self.era, row: ring.zip(name).map(|(ring, name)| ring.token_of(name)) }
-    }
-
-    /// Returns whether all sequences have been dealt with since the latest loss.
-    fn is_settled(&self) -> bool {
-        self.settled == Some(self.losses)
-    }
-
-    /// Returns whether no skip is due for this sequence, or for any.
-    fn is_released(&self, name: Option<&SequenceName>) -> bool {
-        // Without any loss, sequences wait for the first record of the start times instead.
-        let is_spared = || self.losses > 0 && self.lost.latest(self.era_of(name).row).is_none();
-        self.is_settled() || name.is_some_and(|name| self.released.contains(name) || is_spared())
-    }
-
-    /// Begins a new era, which invalidates the reservations in flight. The affected sequences must
-    /// be dealt with again, even if they were released after an earlier loss.
-    fn add_loss(&mut self, lost: &LostRows, time: i64) {
-        self.losses += 1;
-        self.loss_time = self.loss_time.max(time);
-        self.era += 1;
-        Arc::make_mut(&mut self.lost).add_all(lost);
-
-        let mut released = std::mem::take(&mut self.released);
-        released.retain(|name| lost.latest(self.era_of(Some(name)).row).is_none());
-        self.released = released;
-    }
-
-    /// Renews the view for the rows of which enough replicas have responded to rule out another
-    /// loss.
-    fn renew_view(&mut self, nodes: &Nodes, unwatched: BTreeSet<Rows>, requested: Duration) {
-        if unwatched.iter().any(Rows::is_all) {
-            return;
-        }
-
-        let known = || self.restarts.known.values();
-        let period = known().map(|node| node.sync_period).max().unwrap_or_default();
-        self.view = Some(View {
-            requested,
-            time: known().map(|node| node.seen).fold(0, i64::max),
-            disturbed: known().map(|node| node.started).fold(self.loss_time, i64::max),
-            // Cassandra stops acknowledging writes if a sync is late by half of its period.
-            sync_time: period * 3 / 2,
-            ring: nodes.ring_checksum(),
-        });
-
-        if unwatched.is_empty() {
-            self.complete_view = self.view;
-        }
-        self.unwatched = unwatched;
-    }
-
-    /// Returns the latest view that covers this row, or all rows.
-    fn view_of(&self, row: Option<Token>) -> Option<View> {
-        let is_unwatched = self.unwatched.iter().any(|rows| rows.may_include(row));
-        let view = if is_unwatched { self.complete_view } else { self.view };
-        // A restart that may yet count as a loss also invalidates the views before it. The worker
-        // would otherwise record its start time as dealt with.
-        view.filter(|_| !self.restarts.is_undecided(row))
-    }
-
-    /// Explains why there is no recent view.
-    fn lack_of_view(&self) -> StoreError {
-        const TOO_FEW: &str = "too few nodes respond to tell whether the cluster has crashed";
-
-        let poll = self.latest_poll.as_ref().filter(|poll| !poll.silent_addresses.is_empty());
-        let Some(poll) = poll.filter(|_| !self.restarts.doubted.is_empty()) else {
-            return waiting(TOO_FEW);
-        };
-        let hint = match poll.silence {
-            Silence::Down if self.restarts.can_skip_silent_nodes => {
-                "the cluster reports those nodes as down; start them, or allow a timeout of a \
-                 minute so that the sequences can skip ahead and continue without them"
-            }
-            Silence::Down => "the cluster reports those nodes as down; start them",
-            _ => UNREACHABLE_HINT,
-        };
-        let addresses = poll.describe(&poll.silent_ids());
-        waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
-    }
-
-    /// Explains why a sequence is not released yet.
-    fn lack_of_release(&self) -> StoreError {
-        match &self.obstacle {
-            Some(obstacle) => obstacle.clone(),
-            None if self.losses == 0 => waiting("the nodes' start times are not recorded yet"),
-            None => waiting("the cluster may have lost writes, and is being recovered"),
-        }
-    }
 }
 
 /// Ends the guard's era when it is dropped, because nobody watches the nodes any longer.
@@ -386,11 +237,17 @@ impl Guard {
         apply(lock(&self.state).synced.entry(name.clone()).or_default())
     }
 
-    /// Returns the latest view of a sequence, however old it is. It suffices only for estimates.
-    pub(super) fn latest_view(&self, name: &SequenceName) -> Option<(Era, View)> {
+    /// Estimates the state of a sequence's disks from the latest view, however old that is.
+    pub(super) fn latest_disks(&self, name: &SequenceName) -> Option<(Era, Disks)> {
         let state = lock(&self.state);
         let era = state.era_of(Some(name));
-        state.view_of(era.row).map(|view| (era, view))
+        Some((era, state.disks(name, state.view_of(era.row)?)?))
+    }
+
+    /// Estimates the state of a sequence's disks from the current view, if that confirms `era`.
+    pub(super) fn disks(&self, era: Era, name: &SequenceName) -> Option<Disks> {
+        let view = self.view(era)?;
+        lock(&self.state).disks(name, view)
     }
 
     /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.
@@ -453,12 +310,15 @@ impl Guard {
             state.restarts.recorded_ring = recorded.ring;
         }
 
+        state.restarts.has_departed_nodes = recorded.may_hide_replacements;
+
         let was_repaired = state.restarts.unrepaired().is_empty();
-        let Finding { lost, unwatched } =
+        let Finding { lost, unwatched, new_nodes } =
             state.restarts.observe(nodes, requested, self.clock.elapsed());
         let loss_time = lost.latest(None);
         if let Some(time) = loss_time {
             state.add_loss(&lost, time);
+            state.new_nodes.extend(new_nodes);
         }
         state.renew_view(nodes, unwatched, requested);
         state.replica_waits.observe(nodes);
@@ -488,16 +348,18 @@ impl Guard {
             return None;
         }
 
-        let is_known = self.check_any_view(&state).is_ok();
+        let view = self.check_any_view(&state).ok()?;
         let complete_view = self.check_view(&state, None).ok();
         let unrepaired = state.restarts.unrepaired();
         let ring = complete_view.filter(|_| unrepaired.is_empty()).and_then(|view| view.ring);
-        is_known.then(|| Losses {
+        Some(Losses {
             count: state.losses,
             era: state.era_of(None),
             at: state.loss_time,
             nodes: state.restarts.known.clone(),
             unrepaired,
+            new_nodes: state.new_nodes.clone(),
+            clocks: view.clocks,
             is_complete: complete_view.is_some(),
             new_ring: ring.filter(|_| ring != state.restarts.recorded_ring),
             rows: state.lost.clone(),
@@ -507,6 +369,15 @@ impl Guard {
 
     pub(super) fn is_settled(&self, losses: &Losses) -> bool {
         lock(&self.state).settled == Some(losses.count)
+    }
+
+    /// Returns whether each skip for `losses` has failed, or only waits for the disks.
+    pub(super) fn is_swept(&self, losses: &Losses) -> bool {
+        lock(&self.state).swept >= losses.count
+    }
+
+    pub(super) fn set_swept(&self, losses: &Losses) {
+        lock(&self.state).swept = losses.count;
     }
 
     pub(super) fn is_released(&self, name: &SequenceName) -> bool {
@@ -530,65 +401,8 @@ impl Guard {
         if state.losses == losses.count {
             state.settled = Some(losses.count);
             state.lost = Arc::default();
+            state.new_nodes.clear();
             self.changes.notify_waiters();
         }
     }
-}
-
-/// Suspect replicas (S42), and the passes that end the suspicion (S38).
-impl Guard {
-    /// Surveys the replicas of a sequence for an attempt that begins now.
-    pub(super) fn survey(&self, name: &SequenceName) -> Result<Survey, StoreError> {
-        let state = lock(&self.state);
-        self.demand.notify_one();
-        let survey = |nodes| state.restarts.survey(name, nodes, self.clock.elapsed());
-        state.latest_poll.as_ref().and_then(survey).ok_or_else(|| state.lack_of_view())
-    }
-
-    /// Returns whether no replica can have crashed and served again since `survey`.
-    pub(super) fn is_uninterrupted(&self, survey: &Survey) -> bool {
-        lock(&self.state).restarts.is_uninterrupted(survey, self.clock.elapsed())
-    }
-
-    pub(super) fn with_waits<T>(&self, apply: impl FnOnce(&mut Waits) -> T) -> T {
-        apply(&mut lock(&self.state).replica_waits)
-    }
-
-    /// Returns the pass that is due, if there is one.
-    pub(super) fn due_pass(&self) -> Option<Pass> {
-        let state = lock(&self.state);
-        let nodes = state.latest_poll.as_ref().filter(|_| self.skips())?;
-        state.restarts.due_pass(nodes, self.clock.elapsed())
-    }
-
-    /// Returns a pass for a node that serves as a replica, unless that has responded by now.
-    pub(super) fn early_pass(&self, id: Uuid) -> Option<Pass> {
-        let state = lock(&self.state);
-        let nodes = state.latest_poll.as_ref().filter(|nodes| nodes.is_silent(id))?;
-        Some(state.restarts.early_pass(id, nodes, self.clock.elapsed()))
-    }
-
-    /// Takes in a pass that has just ended, once a recent poll shows which nodes were steady.
-    pub(super) async fn finish_pass(&self, pass: &Pass) {
-        let ended = self.clock.elapsed();
-        self.await_view(Instant::now() + POLL_TIMEOUT).await;
-        lock(&self.state).restarts.finish(pass, ended);
-        self.changes.notify_waiters();
-    }
-
-    /// Returns whether a command should wait for a pass and its record.
-    pub(super) fn is_recording(&self) -> bool {
-        lock(&self.state).is_recording
-    }
-
-    /// Ends that wait, because the record is written or cannot be written soon.
-    pub(super) fn end_recording(&self) {
-        if std::mem::take(&mut lock(&self.state).is_recording) {
-            self.changes.notify_waiters();
-        }
-    }
-}
-
-fn waiting(reason: &str) -> StoreError {
-    StoreError::new(StoreErrorKind::NotApplied, reason)
 }

@@ -1,0 +1,182 @@
+//! What the guard knows about the nodes, the possible losses and each sequence.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::crashes::{Clocks, Era, LostRows, Restarts, UNREACHABLE_HINT};
+use crate::skip::disks::{Disks, SyncProgress};
+use crate::skip::suspects::Waits;
+use crate::store::{NodeStatus, Nodes, Rows, Silence, StoreError, StoreErrorKind, Token};
+use crate::values::SequenceName;
+
+/// A poll to which enough nodes have responded to rule out an unnoticed loss.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::skip) struct View {
+    /// When it was requested, on the client's clock.
+    pub(super) requested: Duration,
+    pub(super) clocks: Clocks,
+    /// How long an acknowledged write may take to reach the disks.
+    pub(in crate::skip) sync_time: Duration,
+    /// The checksum of its ring.
+    pub(super) ring: Option<Uuid>,
+}
+
+impl View {
+    /// Returns whether the nodes were seen running after they had synced what was `written` then.
+    pub(in crate::skip) fn is_synced(&self, written: Duration) -> bool {
+        self.requested >= written + self.sync_time
+    }
+
+    /// Returns the view as if it had been requested no later than `time`.
+    pub(in crate::skip) fn until(self, time: Duration) -> Self {
+        Self { requested: self.requested.min(time), ..self }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// The number of the current era.
+    pub(super) era: u64,
+    pub(super) restarts: Restarts,
+    pub(super) latest_poll: Option<Nodes>,
+    pub(super) view: Option<View>,
+    /// The rows that `view` does not cover.
+    pub(super) unwatched: BTreeSet<Rows>,
+    /// The latest view that covered all rows.
+    pub(super) complete_view: Option<View>,
+    /// Why the nodes cannot be watched.
+    pub(super) refusal: Option<StoreError>,
+    /// Why the worker cannot release the sequences.
+    pub(super) obstacle: Option<StoreError>,
+    /// How far each sequence is on disk (S33).
+    pub(super) synced: BTreeMap<SequenceName, SyncProgress>,
+    /// When each sequence last began to wait for the disk.
+    pub(super) waits: BTreeMap<SequenceName, Instant>,
+    /// The waits until the cluster regards silent nodes as down (S42).
+    pub(super) replica_waits: Waits,
+    /// Whether the journal may lack a start time or the ring, and the worker is dealing with that.
+    pub(super) is_recording: bool,
+    pub(super) losses: u64,
+    pub(super) loss_time: i64,
+    /// The rows that have had a loss since all sequences were last dealt with.
+    pub(super) lost: Arc<LostRows>,
+    /// The nodes that were new at one of those losses.
+    pub(super) new_nodes: BTreeSet<Uuid>,
+    /// The number of losses after which all sequences were dealt with.
+    pub(super) settled: Option<u64>,
+    /// The number of losses after which the worker has tried to write every skip.
+    pub(super) swept: u64,
+    /// The sequences that were dealt with after their latest loss.
+    pub(super) released: BTreeSet<SequenceName>,
+    /// How often callers have asked for each sequence that was not available.
+    pub(super) wanted: BTreeMap<SequenceName, u64>,
+}
+
+impl State {
+    /// Returns the current era, for this sequence or for all.
+    pub(super) fn era_of(&self, name: Option<&SequenceName>) -> Era {
+        let ring = self.restarts.ring.as_ref();
+        Era { number: self.era, row: ring.zip(name).map(|(ring, name)| ring.token_of(name)) }
+    }
+
+    /// Returns whether all sequences have been dealt with since the latest loss.
+    pub(super) fn is_settled(&self) -> bool {
+        self.settled == Some(self.losses)
+    }
+
+    /// Returns whether no skip is due for this sequence, or for any.
+    pub(super) fn is_released(&self, name: Option<&SequenceName>) -> bool {
+        // Without any loss, sequences wait for the first record of the start times instead.
+        let is_spared = || self.losses > 0 && self.lost.latest(self.era_of(name).row).is_none();
+        self.is_settled() || name.is_some_and(|name| self.released.contains(name) || is_spared())
+    }
+
+    /// Begins a new era, which invalidates the reservations in flight. The affected sequences must
+    /// be dealt with again, even if they were released after an earlier loss.
+    pub(super) fn add_loss(&mut self, lost: &LostRows, time: i64) {
+        self.losses += 1;
+        self.loss_time = self.loss_time.max(time);
+        self.era += 1;
+        Arc::make_mut(&mut self.lost).add_all(lost);
+
+        let mut released = std::mem::take(&mut self.released);
+        released.retain(|name| lost.latest(self.era_of(Some(name)).row).is_none());
+        self.released = released;
+    }
+
+    /// Renews the view for the rows of which enough replicas have responded to rule out another
+    /// loss.
+    pub(super) fn renew_view(
+        &mut self,
+        nodes: &Nodes,
+        unwatched: BTreeSet<Rows>,
+        requested: Duration,
+    ) {
+        if unwatched.iter().any(Rows::is_all) {
+            return;
+        }
+
+        let periods = self.restarts.known.values().map(|node| node.sync_period);
+        self.view = Some(View {
+            requested,
+            clocks: Clocks::of(nodes),
+            sync_time: NodeStatus::sync_time(periods.max().unwrap_or_default()),
+            ring: nodes.ring_checksum(),
+        });
+
+        if unwatched.is_empty() {
+            self.complete_view = self.view;
+        }
+        self.unwatched = unwatched;
+    }
+
+    /// Returns the latest view that covers this row, or all rows.
+    pub(super) fn view_of(&self, row: Option<Token>) -> Option<View> {
+        let is_unwatched = self.unwatched.iter().any(|rows| rows.may_include(row));
+        let view = if is_unwatched { self.complete_view } else { self.view };
+        // A restart that may yet count as a loss also invalidates the views before it. The worker
+        // would otherwise record its start time as dealt with.
+        view.filter(|_| !self.restarts.is_undecided(row))
+    }
+
+    pub(super) fn disks(&self, name: &SequenceName, view: View) -> Option<Disks> {
+        Some(Disks::estimate(view, self.latest_poll.as_ref()?.time_of_row(name)?))
+    }
+
+    /// Explains why there is no recent view.
+    pub(super) fn lack_of_view(&self) -> StoreError {
+        const TOO_FEW: &str = "too few nodes respond to tell whether the cluster has crashed";
+
+        let poll = self.latest_poll.as_ref().filter(|poll| !poll.silent_addresses.is_empty());
+        let Some(poll) = poll.filter(|_| !self.restarts.doubted.is_empty()) else {
+            return waiting(TOO_FEW);
+        };
+        let hint = match poll.silence {
+            Silence::Down if self.restarts.can_skip_silent_nodes => {
+                "the cluster reports those nodes as down; start them, or allow a timeout of a \
+                 minute so that the sequences can skip ahead and continue without them"
+            }
+            Silence::Down => "the cluster reports those nodes as down; start them",
+            _ => UNREACHABLE_HINT,
+        };
+        let addresses = poll.describe(&poll.silent_ids());
+        waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
+    }
+
+    /// Explains why a sequence is not released yet.
+    pub(super) fn lack_of_release(&self) -> StoreError {
+        match &self.obstacle {
+            Some(obstacle) => obstacle.clone(),
+            None if self.losses == 0 => waiting("the nodes' start times are not recorded yet"),
+            None => waiting("the cluster may have lost writes, and is being recovered"),
+        }
+    }
+}
+
+fn waiting(reason: &str) -> StoreError {
+    StoreError::new(StoreErrorKind::NotApplied, reason)
+}
