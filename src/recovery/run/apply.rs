@@ -46,11 +46,19 @@ impl<I: Input> RecoveryRun<I> {
             self.end_restore_stops().await?;
         }
 
-        if self.plans().any(|(_, plan)| plan.is_ok_and(|plan| plan.action.is_change())) {
+        let has_changes = self.plans().any(|(_, plan)| plan.is_ok_and(|it| it.action.is_change()));
+        if has_changes {
             // S20: until they see the notices, servers may issue IDs from a lost range.
             self.wait_for_servers().await;
         }
-        self.check_result()?;
+        if let Err(error) = self.check_result() {
+            // The other sequences are back in service. Without a checkpoint, each of them would
+            // wait for the disks at its next reservation (S33).
+            if has_changes && let Err(error) = self.await_recovered_rows().await {
+                tracing::debug!(%error, "cannot record that the recovered rows are on disk");
+            }
+            return Err(error);
+        }
 
         if self.has_loss() && self.omitted().next().is_none() {
             // The loss is dealt with in every sequence. Reset the list of the hosts that have
@@ -140,6 +148,16 @@ impl<I: Input> RecoveryRun<I> {
             }
         }
         Ok(())
+    }
+
+    /// Waits until the rows that have moved are on disk, in a run that has left others blocked.
+    async fn await_recovered_rows(&self) -> Result<(), Error> {
+        let plans = self.plans().flat_map(|(_, plan)| plan);
+        let moved = plans.filter(|plan| plan.action.is_change());
+        let names = moved.map(|plan| plan.evidence.name.clone()).collect();
+
+        let entered = admission::enter(&self.catalog.for_recovery()).await?;
+        if entered.is_watched() { entered.leave(names).await } else { Ok(()) }
     }
 
     /// Stops the sequences that need the margin, until they have moved by it.
