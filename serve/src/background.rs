@@ -44,6 +44,7 @@ impl Background {
         let on_opened = || self.sequences_opened.notify_one();
         tokio::join!(
             tasks.supervise("volume watcher", |_| ids.volumes.watch(ids.store(), on_checked)),
+            tasks.supervise("node reporter", |_| ids.unreachable_nodes.watch(ids.store())),
             tasks.supervise("sequence discovery", |_| ids.clone().keep_open(on_opened)),
             tasks.supervise("stopped sequences", |_| ids.clone().retry_refused()),
         );

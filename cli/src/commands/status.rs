@@ -41,6 +41,7 @@ With --json, for the store:
 protection is independent, skip-ahead or off. crash is repaired, synced, skips-ahead or unsafe.
 restore is repaired or needs-recovery. watermark_store is null unless the protection requires one.
 Stopped sequences add "stopped", with their names. A failed check adds "unchecked", with its cause.
+Nodes that do not respond add "unreachable_nodes", with their addresses.
 
 With --json, for a sequence:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,

@@ -44,6 +44,10 @@ fn write_server(text: &mut String, ids: &Ids, budget: &Budget, is_ready: bool) {
     let is_degraded = ids.degradation().is_some();
     gauge(text, "lamport_seq_server_degraded", help, [([], u8::from(is_degraded))]);
 
+    let help = "The nodes of the cluster that do not respond to the server.";
+    let unreachable = ids.unreachable_nodes.count().map(|count| ([], count));
+    gauge(text, "lamport_seq_unreachable_nodes", help, unreachable);
+
     let help = "The unused part of the client memory limit.";
     let available = budget.available();
     gauge(text, "lamport_seq_server_client_memory_available_bytes", help, [([], available)]);

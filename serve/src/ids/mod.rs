@@ -6,6 +6,7 @@ mod error;
 mod generator;
 mod keys;
 mod missing;
+mod nodes;
 mod open;
 mod open_map;
 mod spellings;
@@ -33,6 +34,7 @@ pub(crate) use self::generator::Generator;
 pub(crate) use self::keys::Meaning;
 use self::missing::NameCache;
 pub(crate) use self::missing::Naming;
+use self::nodes::UnreachableNodes;
 use self::open_map::OpenMap;
 use self::spellings::Compared;
 use self::volumes::Volumes;
@@ -79,6 +81,7 @@ pub(crate) struct Ids {
     /// Whether the store is the file that `lseq` uses if none is configured.
     is_default_store: bool,
     pub(crate) volumes: Volumes,
+    pub(crate) unreachable_nodes: UnreachableNodes,
 }
 
 impl Ids {
@@ -109,6 +112,7 @@ impl Ids {
             names: NameCache::default(),
             is_default_store: config.is_default_store,
             volumes: Volumes::default(),
+            unreachable_nodes: UnreachableNodes::default(),
         }
     }
 

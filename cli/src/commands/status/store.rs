@@ -3,8 +3,10 @@
 //!
 //! The descriptions summarize `docs/guarantee.md`, and must never promise more than that page.
 
+use std::collections::BTreeSet;
+
 use lamport_seq::__private::cql::CqlStoreExt as _;
-use lamport_seq::__private::{Suggestion, admin};
+use lamport_seq::__private::{StoreHandleExt as _, Suggestion, admin};
 use lamport_seq::Error;
 use lamport_seq::recovery::Declaration;
 use lamport_seq::store::WatermarkKind;
@@ -72,10 +74,7 @@ impl Effect {
         match self {
             Self::Repaired => "no duplicate IDs, unless the watermark store loses the same writes",
             Self::Synced => "loses no reservation, because each one is synced to disk",
-            Self::SkipsAhead => {
-                "sequences skip ahead, or stop if they have too few IDs left; some crashes can \
-                 still cause duplicates"
-            }
+            Self::SkipsAhead => "sequences skip ahead, or stop if they have too few IDs left",
             Self::NeedsRecovery => {
                 "can cause duplicate IDs unless you recover the store before clients reserve"
             }
@@ -104,6 +103,8 @@ fn node_change(connection: &Connection, protection: Declaration) -> Option<&'sta
 struct StoreStatus {
     sequences: Sequences,
     location: String,
+    /// The addresses of the nodes that do not respond.
+    unreachable_nodes: BTreeSet<String>,
     /// `None` for a cluster that has none, and so reserves nothing.
     protection: Option<Declaration>,
     /// `None` unless the protection requires a watermark store.
@@ -141,6 +142,7 @@ impl StoreStatus {
         Ok(Self {
             sequences: Sequences::read(connection),
             location: store.location().to_owned(),
+            unreachable_nodes: connection.wait(store.unreachable_nodes()).unwrap_or_default(),
             protection: recorded,
             watermark_store,
             crash,
@@ -165,6 +167,10 @@ impl StoreStatus {
 
         add("sequences", &self.sequences.text());
         add("store", &self.location);
+        if !self.unreachable_nodes.is_empty() {
+            let nodes = Vec::from_iter(self.unreachable_nodes.iter().map(String::as_str));
+            add("nodes", &format!("no response from {}", nodes.join(", ")));
+        }
         add("protection", self.protection.map_or("none, so no ID is issued", protection::name));
         if let Some(location) = &self.watermark_store {
             add("watermark store", location);
@@ -183,7 +189,7 @@ impl StoreStatus {
     }
 
     fn object(&self) -> Value {
-        let store = json!({
+        let mut store = json!({
             "store": self.location,
             "protection": self.protection.map(protection::name),
             "allow_unsafe_keys": self.allows_unsafe_keys(),
@@ -191,6 +197,9 @@ impl StoreStatus {
             "crash": self.crash.id(),
             "restore": self.restore().id(),
         });
+        if !self.unreachable_nodes.is_empty() {
+            store["unreachable_nodes"] = json!(self.unreachable_nodes);
+        }
         definition::merge([store, self.sequences.object()])
     }
 }
