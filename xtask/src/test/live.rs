@@ -20,8 +20,9 @@ pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sou
 /// Each test creates tables, and a schema change takes longer with every table in the cluster. After
 /// about this many tests, starting a new cluster is faster than going on.
 const TESTS_PER_CLUSTER: usize = 30;
-/// The test of the `crashes` suite that the gate runs on three nodes.
-const POWER_LOSS: &str = "::three_nodes_files_sequences_skip_ahead";
+/// The tests of the `crashes` suite that the gate runs on three nodes.
+const POWER_LOSSES: [&str; 2] =
+    ["::three_nodes_files_a_power_loss_after", "::three_nodes_files_sequences_skip_ahead"];
 
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(
@@ -75,7 +76,7 @@ pub(super) fn with_node_faults(
 /// into five.
 pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
     let (on_one_node, on_three_nodes): (&[&str], &[&str]) = match coverage {
-        Coverage::Short => (&["::stock_"], &[POWER_LOSS]),
+        Coverage::Short => (&["::stock_"], &POWER_LOSSES),
         Coverage::Full => {
             tools::require(&[Tool::Nftables])?;
             (

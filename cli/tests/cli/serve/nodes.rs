@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread;
 
 use rustix::process::Signal;
-use test_support::{Fault, contact_points};
+use test_support::{Fault, contact_points, nodetool};
 
 use crate::env::signal;
 
@@ -33,6 +33,12 @@ pub(super) fn signal_nodes(nodes: &[usize], number: Signal) {
         let record = fs::read_to_string(node_dir(*node).join("pid")).unwrap();
         signal(record.split(' ').next().unwrap().parse().unwrap(), number);
     }
+}
+
+/// Stops a node as an operator would, so that it syncs its writes and tells the others.
+pub(super) fn stop_cleanly(node: usize) -> Fault {
+    nodetool(&node.to_string(), ["drain"]);
+    Fault::kill(node)
 }
 
 /// Restarts killed nodes together, and waits until they are ready.

@@ -4,6 +4,8 @@
 //! old. `cargo xtask test crashes` runs every test on three nodes, and the `stock_` tests
 //! also on one.
 
+mod missed_write;
+mod one_replica;
 mod week;
 
 use std::process::Command;
@@ -12,10 +14,10 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::{Fault, assert_contains, nodetool};
+use test_support::{Fault, assert_contains};
 
 use super::load::{Deployment, Load};
-use super::nodes::{Disks, all_nodes, node_count, restart, setting};
+use super::nodes::{Disks, all_nodes, node_count, restart, setting, stop_cleanly};
 use super::tickets::Tickets;
 use crate::env::{StopOnDrop, TestEnv, wait_until};
 use crate::live::Live;
@@ -238,8 +240,7 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
     let deployment = deploy([(); 2].map(|()| live.new_env()), 4);
     under_load(&deployment, || {
         for node in all_nodes() {
-            nodetool(&node.to_string(), ["drain"]);
-            drop(Fault::kill(node));
+            drop(stop_cleanly(node));
         }
         deployment.wait_for_ids();
         let lost = Fault::kill(2);

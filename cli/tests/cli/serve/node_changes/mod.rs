@@ -5,7 +5,7 @@
 
 mod application;
 mod callers;
-mod ring;
+pub(super) mod ring;
 mod sequences;
 
 use std::thread;

@@ -10,7 +10,7 @@ use crate::live::plain;
 use crate::serve::nodes::node_dir;
 
 /// Runs `cargo xtask cluster`, and returns its messages, which include the output of nodetool.
-pub(super) fn control(arguments: &[&str]) -> String {
+pub(crate) fn control(arguments: &[&str]) -> String {
     let output = cluster().args(arguments).output().unwrap();
     let messages = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{arguments:?}: {messages}");
@@ -23,7 +23,7 @@ pub(super) fn log_of(node: usize) -> String {
 
 /// Waits until `nodetool status` would show `node` as down on every survivor. Until then, even a
 /// repair with `--force` includes that node.
-pub(super) fn wait_until_down(node: usize, survivors: &[usize]) {
+pub(crate) fn wait_until_down(node: usize, survivors: &[usize]) {
     let announcement = format!("/{}:7000 is now ", node_addresses()[node - 1].ip());
     let has_noticed = |survivor: &usize| {
         let log = log_of(*survivor);
