@@ -206,17 +206,32 @@ impl Executor {
             None => route.clone(),
         };
 
-        let response = if let Some(mut statement) = prepared {
-            statement.set_timestamp(timestamp);
-            statement.set_request_timeout(Some(timeout));
-            statement.set_load_balancing_policy(Some(policy));
-            self.session.execute_unpaged(&statement, values).await
-        } else {
-            let mut statement = action.statement(&self.tables);
-            statement.set_timestamp(timestamp);
-            statement.set_request_timeout(Some(timeout));
-            statement.set_load_balancing_policy(Some(policy));
-            self.session.query_unpaged(statement, values).await
+        let send = || async {
+            if let Some(mut statement) = prepared.clone() {
+                statement.set_timestamp(timestamp);
+                statement.set_request_timeout(Some(timeout));
+                statement.set_load_balancing_policy(Some(policy.clone()));
+                self.session.execute_unpaged(&statement, values).await
+            } else {
+                let mut statement = action.statement(&self.tables);
+                statement.set_timestamp(timestamp);
+                statement.set_request_timeout(Some(timeout));
+                statement.set_load_balancing_policy(Some(policy.clone()));
+                self.session.query_unpaged(statement, values).await
+            }
+        };
+
+        // A node that was down during `lseq init` accepts clients before it has learned of the
+        // tables. It has not executed the statement, so another node may (S8).
+        let mut may_ask_another = coordinator.is_none();
+        let response = loop {
+            match send().await {
+                Err(error) if may_ask_another && failure::is_table_unknown(&error) => {
+                    may_ask_another = false;
+                    route.count_failure();
+                }
+                response => break response,
+            }
         };
 
         response.map_err(|error| Failure {

@@ -164,6 +164,16 @@ pub(super) fn is_unavailable(error: &ExecutionError) -> bool {
     matches!(attempt, RequestAttemptError::DbError(DbError::Unavailable { .. }, _))
 }
 
+/// Returns whether the coordinator does not know the statement's keyspace or table.
+pub(super) fn is_table_unknown(error: &ExecutionError) -> bool {
+    use RequestAttemptError::DbError as Rejected;
+    let ExecutionError::LastAttemptError(Rejected(DbError::Invalid, reason)) = error else {
+        return false;
+    };
+    // The first wording is that of Cassandra 3.11 and ScyllaDB.
+    reason.contains("unconfigured table") || reason.contains("does not exist")
+}
+
 /// Returns whether a read exceeded the server's `tombstone_failure_threshold`.
 pub(super) fn is_tombstone_limit(error: &StoreError) -> bool {
     error.to_string().ends_with(TOO_MANY_TOMBSTONES)

@@ -86,6 +86,13 @@ impl Route {
         }
     }
 
+    /// Makes the next request begin with another node than the last one tried.
+    pub(super) fn count_failure(&self) {
+        if let Some(node) = *lock(&self.tried) {
+            self.suspects.avoid(node, FAILURE_PENALTY);
+        }
+    }
+
     /// Returns the replicas, then all other nodes. The preferred datacenter comes first in each
     /// group. Vnode replicas are in ring order, and all other nodes are [ranked](rank).
     fn candidates<'a>(
