@@ -79,6 +79,10 @@ impl Uptimes {
         period.filter(|period| !period.is_zero()).map(NodeStatus::sync_time)
     }
 
+    pub(crate) fn silent(&self) -> &BTreeSet<Uuid> {
+        &self.silent
+    }
+
     pub(crate) fn has_silent(&self) -> bool {
         !self.silent.is_empty()
     }

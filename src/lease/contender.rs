@@ -106,7 +106,7 @@ impl Contender {
             let last_error = match self.clear(&target.name, seen.as_ref(), deadline).await? {
                 Clearance::Wait(time) => {
                     let until = self.now() + time;
-                    let holder = Holder { row: unknown_holder(), until, is_linearizable: true };
+                    let holder = Holder { row: unknown_holder(time), until, is_linearizable: true };
                     return Ok(Acquisition::Held(holder));
                 }
                 Clearance::Retry(error) => {

@@ -15,7 +15,7 @@ use super::{Lease, timing};
 use crate::crashes::{MIN_RESTART, POLL_TIMEOUT, Poll, UNREACHABLE_HINT, Uptimes, Verdict};
 use crate::error::{Error, StoreError, StoreErrorKind};
 use crate::runtime::TIMEOUT;
-use crate::store::{LeaseRow, StoreFuture};
+use crate::store::{LeaseRow, StoreFuture, not_down};
 use crate::values::SequenceName;
 
 /// The longest TTL of a grant that is used before it is on disk.
@@ -31,14 +31,19 @@ pub(super) enum Clearance {
     Retry(StoreError),
 }
 
-/// Returns a row that stands for a holder whose grant may have been lost.
-pub(super) fn unknown_holder() -> LeaseRow {
+/// Returns a row that stands for a holder whose grant may have been lost, and who may work for
+/// this much longer.
+pub(super) fn unknown_holder(time: Duration) -> LeaseRow {
     LeaseRow {
         fencing_token: 0,
         node: Uuid::nil(),
         renewal: Uuid::nil(),
         ttl_ms: u32::try_from(MAX_UNSYNCED_TTL.as_millis()).unwrap_or(u32::MAX),
-        holder: "a client whose grant the cluster may have lost in its recent restart".to_owned(),
+        holder: format!(
+            "no known client, but a recent restart of the cluster may have lost a grant, so retry \
+             in {} s",
+            time.as_secs().max(1)
+        ),
     }
 }
 
@@ -55,9 +60,10 @@ impl Contender {
         };
         let longest_term = seen.map_or(Duration::ZERO, LeaseRow::ttl).max(MAX_UNSYNCED_TTL);
 
+        let uptimes = Uptimes::of(&poll.nodes, name);
         let verdict = match poll.nodes.refusal {
             Some(_) => Verdict::Unwatched,
-            None => Uptimes::of(&poll.nodes, name).judge(timing::takeover_delay(longest_term)),
+            None => uptimes.judge(timing::takeover_delay(longest_term)),
         };
 
         match verdict {
@@ -68,8 +74,14 @@ impl Contender {
                     return Ok(Clearance::Proceed(Some(poll)));
                 };
                 let deadline = deadline.min(Instant::now() + POLL_TIMEOUT);
-                if let Err(error) = hearing.send(replicas, name, deadline).await {
-                    return self.retry_or_refuse(error);
+                match hearing.send(replicas, name, deadline).await {
+                    Ok(_) => {}
+                    Err(cause) if cause.is_transient() && uptimes.has_silent() => {
+                        let nodes = poll.nodes.describe(uptimes.silent());
+                        let error = not_down("the lease was not acquired", &nodes, cause);
+                        return Ok(Clearance::Retry(error));
+                    }
+                    Err(error) => return self.retry_or_refuse(error),
                 }
             }
             Verdict::Unwatched => {

@@ -16,7 +16,7 @@ use crate::crashes::{MAX_DETECTION, POLL_TIMEOUT, Survey};
 use crate::error::Error;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::concurrent::try_join_all;
-use crate::store::{Nodes, Partition, Reply, StoreError, StoreErrorKind};
+use crate::store::{Nodes, Partition, Reply, StoreError, not_down};
 use crate::values::LamportTimestamp;
 
 /// How long Cassandra normally takes to regard a dead node as down.
@@ -124,21 +124,16 @@ impl Guard {
             );
         }
 
-        let error = if awaited.is_empty() { cause } else { not_down(&nodes, cause) };
+        let error = if awaited.is_empty() {
+            cause
+        } else {
+            not_down("no IDs were reserved", &nodes, cause)
+        };
         if self.with_waits(|waits| waits.end(&awaited)).is_none_or(|end| end <= Instant::now()) {
             protocol.outage.failed(&error, &protocol.state);
         }
         error
     }
-}
-
-fn not_down(nodes: &str, cause: StoreError) -> StoreError {
-    let message = format!(
-        "no IDs were reserved, because a read from all replicas has failed, and the cluster does \
-         not regard {nodes} as down"
-    );
-    let error = StoreError::new(StoreErrorKind::NotApplied, message).with_source(cause);
-    error.with_hint("retry later; if that node is running but stalled, stop it")
 }
 
 /// Returns the states of the row that the replicas have.

@@ -78,3 +78,13 @@ async fn read_through(
         (reply, Reply::Unavailable) | (_, reply) => Ok(reply),
     }
 }
+
+/// Explains a failed hearing beside these silent `nodes`. `outcome` says what was not done.
+pub(crate) fn not_down(outcome: &str, nodes: &str, cause: StoreError) -> StoreError {
+    let message = format!(
+        "{outcome}, because a read from all replicas has failed, and the cluster does not regard \
+         {nodes} as down"
+    );
+    let error = StoreError::new(StoreErrorKind::NotApplied, message).with_source(cause);
+    error.with_hint("retry later; if that node is running but stalled, stop it")
+}

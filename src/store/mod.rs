@@ -47,7 +47,7 @@ use uuid::Uuid;
 
 pub use self::cluster::Cluster;
 pub(crate) use self::cluster::{Checked, check_wrapped};
-pub(crate) use self::hearing::Hearing;
+pub(crate) use self::hearing::{Hearing, not_down};
 pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::nodes::{ReplicaTime, unwatchable};

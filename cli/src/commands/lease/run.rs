@@ -182,7 +182,7 @@ impl Args {
         let note = async {
             tokio::time::sleep(WAIT_NOTE_DELAY).await;
             let status = Suggestion::LeaseStatus(name.as_str());
-            let message = format!("waiting for the lease; {status} shows the holder");
+            let message = format!("waiting for the lease; {status} shows whether it is held");
             context.printer.note(&report::on_the_same_store(&message, context));
             // Never complete, so that printing the note does not end the wait.
             std::future::pending().await

@@ -168,7 +168,7 @@ impl StoreStatus {
         add("sequences", &self.sequences.text());
         add("store", &self.location);
         if !self.unreachable_nodes.is_empty() {
-            let nodes = Vec::from_iter(self.unreachable_nodes.iter().map(String::as_str));
+            let nodes: Vec<_> = self.unreachable_nodes.iter().map(String::as_str).collect();
             add("nodes", &format!("no response from {}", nodes.join(", ")));
         }
         add("protection", self.protection.map_or("none, so no ID is issued", protection::name));

@@ -21,6 +21,8 @@ use crate::serve::nodes::{all_nodes, setting, stop_cleanly};
 /// The server's log message for a node that is down.
 const NO_RESPONSE: &str = "a node does not respond";
 
+type Inject = fn(usize) -> Fault;
+
 /// The IDs that one kind of caller has received, and its longest wait since that was last taken.
 #[derive(Default)]
 struct Caller {
@@ -75,7 +77,7 @@ fn three_nodes_files_one_failed_replica_fails_no_request_and_is_reported() {
         // The server sizes its buffer by the rate that it has seen.
         wait_until("the server is warm", || of_server.lock().unwrap().ids.len() > 200);
 
-        let faults: [(_, fn(usize) -> Fault); 3] =
+        let faults: [(_, Inject); 3] =
             [("kill", Fault::kill), ("freeze", Fault::pause), ("clean stop", stop_cleanly)];
         for (node, (name, inject)) in (1..).zip(faults) {
             await_calls();
