@@ -76,18 +76,12 @@ async fn s33_a_recovery_that_leaves_one_sequence_blocked_spares_the_others_a_wai
 }
 
 #[tokio::test(start_paused = true)]
-async fn s25_a_skip_does_not_end_while_the_disks_are_stalled() {
-    let (large, text, _) = Large::apart_from("", Definition::default()).await;
-    let _server = large.serve(large.cluster.connect(), &[&text]).await;
-    large.lose_power(&[0, 1]);
-    large.start_unseen(&[0, 1]).await;
-    large.stall(&[0, 1]);
-    large.reveal();
+async fn s33_a_creation_does_not_succeed_while_the_disks_are_stalled() {
+    let large = Large::start(3, 3).await;
+    large.stall(&ALL);
 
-    sleep(MINUTE).await;
-    let state = large.cluster.state();
-    let mut scopes = state.tables.iter().flat_map(|tables| tables.watermarks.keys());
-    assert!(!scopes.any(|(scope, _)| scope.starts_with("journal/skips")));
+    let catalog = Catalog::new(&large.cluster.connect());
+    assert!(catalog.create("orders", Definition::default()).await.unwrap_err().is_unknown());
 }
 
 #[tokio::test(start_paused = true)]
