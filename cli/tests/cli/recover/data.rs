@@ -88,21 +88,18 @@ fn live_failed_scan_stops_the_sequence_until_a_recovery_has_its_data() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_independent_store_replaces_the_scan_until_a_client_bypasses_it() {
+fn live_independent_store_replaces_the_scan() {
     let shop = Shop::new("orders = '$.data.id'");
     let env = &shop.env;
     let independent = "--watermark-store=sqlite:independent.db";
     env.ok(&["init", "--store=sqlite:independent.db"]);
-    for name in ["orders", "refunds"] {
-        env.ok(&["alloc", name, "--create", independent]);
-    }
+    env.ok(&["init", "--protection=independent", independent]);
+    env.ok(&["alloc", "orders", "--create", independent]);
     shop.execute("INSERT INTO $.data (id) VALUES (5000000000)");
     assert!(!env.ok(&["recover", independent]).contains("the data in"));
 
-    shop.next("refunds");
-    shop.execute("UPDATE $.counters SET value = 1 WHERE name = 'refunds' IF EXISTS");
-    env.ok(&["recover", "--execute", independent]);
-    assert_eq!(shop.next("orders"), 6_000_000_001);
+    // The evidence is complete, because no client can bypass the watermark store.
+    env.fails(1, "watermark store", &["alloc", "orders"]);
 }
 
 #[test]
