@@ -9,7 +9,7 @@ use crate::crashes::Losses;
 use crate::error::Error;
 use crate::evidence::Journal;
 use crate::runtime::concurrent::try_join_all;
-use crate::store::{Hearing, Nodes, Partition};
+use crate::store::{Hearing, Nodes, Partition, StoreErrorKind};
 use crate::values::SequenceName;
 
 const PARTITIONS: [Partition; 2] = [Partition::Row, Partition::Watermarks];
@@ -24,14 +24,13 @@ impl Worker {
             let hearings = PARTITIONS.map(|partition| {
                 Hearing::new(partition, &nodes.replicas_of(partition, name), &nodes.silent_ids())
             });
-            try_join_all(hearings.iter().map(|it| it.send(replicas, name, deadline))).await
+            match try_join_all(hearings.iter().map(|it| it.send(replicas, name, deadline))).await {
+                // The plan of the skip finds the corrupt row too, and refuses it.
+                Err(error) if error.kind() == StoreErrorKind::Corrupt => Ok(()),
+                heard => heard.map(drop),
+            }
         };
-
-        match self.catalog().retry(&|deadline| Box::pin(hear(deadline))).await {
-            // The plan of the skip reports a corrupt row or a missing table.
-            Err(error) if error.is_transient() => Err(error),
-            _ => Ok(()),
-        }
+        self.catalog().retry(&|deadline| Box::pin(hear(deadline))).await
     }
 
     /// Returns whether the replicas that had the latest writes may all be replaced or down. A

@@ -73,6 +73,21 @@ async fn s24_nodes_that_are_reported_as_down_can_return_before_the_next_poll() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s25_a_skip_waits_while_a_coordinator_rejects_the_read_from_all_replicas() {
+    let large = Large::start(3, 3).await;
+    let text = large.used_on(0).await;
+    large.crash(&[0, 1]).await;
+
+    large.cluster.state().rejects_replica_reads = true;
+    large.alloc(&text).await.unwrap_err();
+    let row = large.cluster.snapshot(2).timestamps[&name(&text)].1;
+    assert!(row.value < SKIP, "the skip has counted from a quorum");
+
+    large.cluster.state().rejects_replica_reads = false;
+    assert_eq!(large.skips(&text).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s24_a_third_of_nine_replicas_can_be_down_without_a_wait_or_a_skip() {
     let large = Large::start(12, 9).await;
     let text = large.create_on(0, small()).await;
