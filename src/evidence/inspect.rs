@@ -1,7 +1,7 @@
 //! Reads the watermark locations for an operator. Unlike a client's reads, these report every
 //! failure, including a configured location that does not exist.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use tokio::time::Instant;
@@ -91,6 +91,21 @@ impl Locations {
 
         self.check_complete(&failures, deadline).await?;
         Ok((names, failures))
+    }
+
+    /// Returns the watermarks that this host ignores, because their cluster looks like a copy (S41).
+    pub(crate) async fn read_copies(
+        &self,
+        deadline: Instant,
+    ) -> Result<BTreeMap<SequenceName, Vec<DurableWatermark>>, StoreError> {
+        let identity = self.identity(deadline).await?;
+        let mut copies = BTreeMap::<_, Vec<_>>::new();
+        for sections in self.sections() {
+            for (name, watermark) in sections.read_ignored(&identity.scope, deadline).await? {
+                copies.entry(name).or_default().push(watermark);
+            }
+        }
+        Ok(copies)
     }
 
     /// Lists the sequences that the store or the watermark store has a watermark for.

@@ -23,7 +23,7 @@ impl Instances {
         self.ancestors.iter().copied().chain([self.current])
     }
 
-    pub(super) fn may_be_clone(&self, instance: Uuid) -> bool {
+    pub(crate) fn may_be_clone(&self, instance: Uuid) -> bool {
         self.lineage().all(|own| own != instance)
     }
 }

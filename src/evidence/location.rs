@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
-use super::sections::{IgnoredCopies, Sections};
+use super::sections::{Copies, Sections};
 use super::unnamed::Aliased;
 use crate::runtime::{boxed, lock};
 use crate::store::watermark::key_scope::key_scope;
@@ -96,14 +96,14 @@ impl Location {
     }
 
     /// Returns this host directory with only the evidence that applies to the cluster of `store`.
-    pub(super) fn with_sections(&self, store: &Arc<dyn Store>, ignored: IgnoredCopies) -> Self {
+    pub(super) fn with_sections(&self, store: &Arc<dyn Store>, copies: Copies) -> Self {
         let host = match &self.sections {
             // A recovery opens handles for each sequence, which need not all select the sections.
-            Some(sections) if sections.is_for(store, ignored) => return self.clone(),
+            Some(sections) if sections.is_for(store, copies) => return self.clone(),
             Some(sections) => &sections.host,
             None => &self.store,
         };
-        let sections = Arc::new(Sections::new(host.clone(), store.clone(), ignored));
+        let sections = Arc::new(Sections::new(host.clone(), store.clone(), copies));
         Self { store: sections.clone(), sections: Some(sections), ..self.clone() }
     }
 
@@ -185,6 +185,24 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<DurableWatermark>, StoreError> {
         let read = self.store.read_watermarks(scope, name, deadline);
+        self.request(Operation::Read, read).await
+    }
+
+    /// Like [`read`](Self::read), but only what this host has learned on the current nodes.
+    pub(super) async fn read_own_sections(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        let Some(sections) = &self.sections else { return Ok(Vec::new()) };
+        let read = async {
+            let mut found = Vec::new();
+            for scope in sections.own_scopes(scope, deadline).await? {
+                found.extend(sections.host.read_watermarks(&scope, name, deadline).await?);
+            }
+            Ok(found)
+        };
         self.request(Operation::Read, read).await
     }
 

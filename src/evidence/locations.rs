@@ -200,7 +200,7 @@ impl Locations {
         Ok(lock(&self.identity).insert(identity).clone())
     }
 
-    fn sections(&self) -> impl Iterator<Item = &Sections> {
+    pub(super) fn sections(&self) -> impl Iterator<Item = &Sections> {
         self.all.iter().filter_map(|location| location.sections.as_deref())
     }
 
@@ -383,6 +383,21 @@ impl Locations {
         report.ancestors.clone_from(&instances.ancestors);
         let is_raised = row.is_some_and(|row| self.have_reached(report, row));
         state.attribute(instances, is_raised);
+    }
+
+    /// Returns the rows that this host has seen under `name` on the same nodes, in tables that have
+    /// since been dropped.
+    pub(crate) async fn former_rows(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<Row>, StoreError> {
+        let StoreIdentity { scope, instance } = self.identity(deadline).await?;
+        let mut found = Vec::new();
+        for location in &self.all {
+            found.extend(location.read_own_sections(&scope, name, deadline).await?);
+        }
+        Ok(found.iter().filter(|it| it.instance != instance).map(|it| it.row).collect())
     }
 
     /// Returns the keys of `parent` that this handle and its host raised most recently.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Declaration;
 use super::location::Location;
 use super::report::WatermarkKind;
-use super::sections::IgnoredCopies;
+use super::sections::Copies;
 use crate::store::{Store, WatermarkStore};
 
 /// Additional watermark locations, for
@@ -36,7 +36,7 @@ pub struct WatermarkOptions {
     pub(super) locations: Vec<Arc<Location>>,
     pub(super) scope: Option<String>,
     pub(super) assumed: Option<Declaration>,
-    ignored: IgnoredCopies,
+    copies: Copies,
 }
 
 impl WatermarkOptions {
@@ -71,15 +71,15 @@ impl WatermarkOptions {
         self.map_hosts(Location::to_optional)
     }
 
-    /// Also reads the host's evidence from clusters that are only presumed to be copies (S41).
-    pub(crate) fn with_presumed_copies(self) -> Self {
-        Self { ignored: IgnoredCopies::Proven, ..self }
+    /// Also reads the host's evidence from clusters that look like copies of the store (S41).
+    pub(crate) fn with_copies(self) -> Self {
+        Self { copies: Copies::Read, ..self }
     }
 
     /// Separates the host's evidence for the cluster of `store` from that of its copies (S41).
     pub(super) fn with_sections(self, store: &Arc<dyn Store>) -> Self {
-        let ignored = self.ignored;
-        self.map_hosts(|host| host.with_sections(store, ignored))
+        let copies = self.copies;
+        self.map_hosts(|host| host.with_sections(store, copies))
     }
 
     fn map_hosts(mut self, map: impl Fn(&Location) -> Location) -> Self {

@@ -34,8 +34,8 @@ pub trait ClusterBackend: Sync {
     /// writes in a crash (S24). `previous` is the result of the last call.
     fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>>;
 
-    /// Returns the host IDs of the cluster, as far as they are known (S41). This is called for
-    /// every reservation, so it should rarely send a request.
+    /// Returns IDs that no other cluster's nodes have, as far as they are known (S41). This is
+    /// called for every reservation, so it should rarely send a request.
     fn host_ids(&self, _deadline: Instant) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
         None
     }
@@ -54,6 +54,11 @@ pub trait ClusterBackend: Sync {
     fn protection_note(&self) -> Option<&dyn ProtectionNote> {
         None
     }
+}
+
+/// Returns whether `id` stands for a node whose host ID is the same in other clusters.
+pub(crate) fn is_derived_id(id: &Uuid) -> bool {
+    id.get_version() == Some(uuid::Version::Custom)
 }
 
 /// The name of a store's protection, kept beside its format version.

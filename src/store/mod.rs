@@ -46,7 +46,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 pub use self::cluster::Cluster;
-pub(crate) use self::cluster::{Checked, check_wrapped};
+pub(crate) use self::cluster::{Checked, check_wrapped, is_derived_id};
 pub(crate) use self::hearing::{Hearing, not_down};
 pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};

@@ -27,6 +27,8 @@ pub(crate) enum Kind {
     /// recovery, and is nil if an automatic one has refused the sequence. See also
     /// [`Entry::RESTORE`].
     Margin,
+    /// [Single](Self::name). Open until the operator's recovery in the tag has succeeded.
+    Recovery,
     /// Open while a move to the store in the tag is unfinished, in both stores. The tag is nil once
     /// the sequence may be in service in this store.
     Move,
@@ -89,6 +91,7 @@ impl Kind {
             Self::Bounds => ("journal/bounds", Place::IndependentByStore),
             Self::Original => ("journal/originals", Place::IndependentByStore),
             Self::Margin => ("journal/margins", Place::Everywhere),
+            Self::Recovery => ("journal/recovery", Place::Store),
             Self::Move => ("journal/moves", Place::Store),
             Self::Skip => ("journal/skips", Place::StoreByInstance),
             Self::Floor => ("journal/floors", Place::Store),
@@ -310,6 +313,7 @@ mod tests {
             (Kind::Skip, WatermarkKind::Store, "skips", &own, 7),
             (Kind::Ring, WatermarkKind::Store, "ring", &own, 15),
             (Kind::Margin, WatermarkKind::Store, "margins", "", 15),
+            (Kind::Recovery, WatermarkKind::Store, "recovery", "", 15),
             (Kind::Move, WatermarkKind::Store, "moves", "", 15),
             (Kind::Host, WatermarkKind::Store, "hosts", "", 15),
             (Kind::Replacement, WatermarkKind::Store, "store", "", 15),

@@ -3,13 +3,14 @@
 //! Every new process reads the records of all nodes, and then records the nodes itself. Remembering
 //! what it has read saves one request for each node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
 use super::{Entry, Journal, Kind, name_of};
 use crate::runtime::lock;
-use crate::store::{Nodes, StoreError};
+use crate::store::{Nodes, StoreError, is_derived_id};
+use crate::values::SequenceName;
 
 /// The records that the store's own table had at their latest read, by store instance and host ID.
 pub(in crate::evidence) type StoredNodes = BTreeMap<(Uuid, Uuid), Option<Entry>>;
@@ -36,11 +37,14 @@ impl Journal<'_> {
     pub(crate) async fn has_departed_nodes(self, nodes: &Nodes) -> Result<bool, StoreError> {
         let Self { locations, deadline, .. } = self;
         let identity = locations.identity(deadline).await?;
-        let current: BTreeSet<_> = nodes.all.keys().copied().map(name_of).collect();
+        let has_departed = |name: &SequenceName| {
+            Uuid::try_parse(name.as_str())
+                .is_ok_and(|id| !nodes.all.contains_key(&id) && !is_derived_id(&id))
+        };
 
         for location in &locations.all {
             let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) else { continue };
-            if location.list(&scope, deadline).await?.iter().any(|name| !current.contains(name)) {
+            if location.list(&scope, deadline).await?.iter().any(has_departed) {
                 return Ok(true);
             }
         }

@@ -38,6 +38,14 @@ pub(super) struct Section {
     pub(super) is_shared: bool,
 }
 
+impl Section {
+    /// Returns whether its store has the data of one of `instances`. If not, it may be a lost store
+    /// that this one replaces, whose evidence a recovery needs.
+    pub(super) fn shares_data(&self, instances: &BTreeSet<Uuid>) -> bool {
+        !self.origins.is_disjoint(instances) || !self.instances.is_disjoint(instances)
+    }
+}
+
 /// The lists that make up the index. Each only grows.
 #[derive(Clone, Copy)]
 enum List {

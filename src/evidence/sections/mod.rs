@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use self::index::{Index, Section};
-pub(super) use self::selection::IgnoredCopies;
+pub(super) use self::selection::Copies;
 use self::selection::{Selection, Selector};
 use crate::runtime::{boxed, lock};
 use crate::store::{
@@ -58,7 +58,7 @@ struct Cached {
 pub(super) struct Sections {
     pub(super) host: Arc<dyn WatermarkStore>,
     store: Arc<dyn Store>,
-    ignored: IgnoredCopies,
+    copies: Copies,
     observed: Mutex<Observed>,
     cached: Mutex<Option<Cached>>,
     /// Held by the caller that makes a selection.
@@ -69,20 +69,20 @@ impl Sections {
     pub(super) fn new(
         host: Arc<dyn WatermarkStore>,
         store: Arc<dyn Store>,
-        ignored: IgnoredCopies,
+        copies: Copies,
     ) -> Self {
         Self {
             host,
             store,
-            ignored,
+            copies,
             observed: Mutex::default(),
             cached: Mutex::default(),
             selecting: tokio::sync::Mutex::default(),
         }
     }
 
-    pub(super) fn is_for(&self, store: &Arc<dyn Store>, ignored: IgnoredCopies) -> bool {
-        Arc::ptr_eq(&self.store, store) && self.ignored == ignored
+    pub(super) fn is_for(&self, store: &Arc<dyn Store>, copies: Copies) -> bool {
+        Arc::ptr_eq(&self.store, store) && self.copies == copies
     }
 
     /// Names the store. Requests for any other scope pass unchanged.
@@ -109,6 +109,34 @@ impl Sections {
             Some(selection) => selection.read.iter().map(|id| id.scope(scope)).collect(),
             None => vec![scope.to_owned()],
         })
+    }
+
+    /// Like [`scopes_to_read`](Self::scopes_to_read), for the sections of the current nodes alone.
+    pub(super) async fn own_scopes(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> Result<Vec<String>, StoreError> {
+        let selection = self.select(scope, Use::Read, deadline).await?;
+        Ok(selection.iter().flat_map(|it| it.listed.keys()).map(|id| id.scope(scope)).collect())
+    }
+
+    /// Returns the watermarks of `scope` in the sections that are not read.
+    pub(super) async fn read_ignored(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> Result<Vec<(SequenceName, DurableWatermark)>, StoreError> {
+        let mut found = Vec::new();
+        let Some(selection) = self.select(scope, Use::Read, deadline).await? else {
+            return Ok(found);
+        };
+        for scope in selection.ignored.iter().map(|id| id.scope(scope)) {
+            let names = self.host.list_watermarks(&scope, deadline).await?;
+            let names = Vec::from_iter(&names);
+            found.extend(self.host.read_many_watermarks(&scope, &names, deadline).await?);
+        }
+        Ok(found)
     }
 
     /// Returns the current selection, or `None` if `scope` is not one of this store.
@@ -147,7 +175,7 @@ impl Sections {
                 origins: observed.origins.clone(),
                 is_shared: false,
             },
-            ignored: self.ignored,
+            copies: self.copies,
         };
         let selection = Arc::new(match needed {
             Use::Read => selector.for_reading().await?,

@@ -5,19 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 use super::index::{Index, Section, SectionId};
-use crate::evidence::{Kind, WatermarkKind, name_of};
+use crate::evidence::{Entry, Kind, WatermarkKind, name_of};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::try_join_all;
-use crate::store::{StoreError, WatermarkStore};
+use crate::store::{StoreError, WatermarkStore, is_derived_id};
 
-/// Which sections are left unread, among those whose nodes the store has never recorded.
+/// What happens to the sections that look like those of copies of the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::evidence) enum IgnoredCopies {
-    /// Those that were restored from this store, or have its table ID.
+pub(in crate::evidence) enum Copies {
     #[default]
-    Presumed,
-    /// Only those that the host has seen to be restored from this store.
-    Proven,
+    Ignore,
+    /// The operator has said that they hold this store's past.
+    Read,
 }
 
 /// The sections that apply to one cluster.
@@ -27,8 +26,10 @@ pub(super) struct Selection {
     pub(super) own: SectionId,
     /// The sections to read, including `own`.
     pub(super) read: BTreeSet<SectionId>,
+    /// The sections that are not read.
+    pub(super) ignored: BTreeSet<SectionId>,
     /// What the index says about `own`, and about the cluster's other sections.
-    listed: BTreeMap<SectionId, Section>,
+    pub(super) listed: BTreeMap<SectionId, Section>,
     /// What it must say about each of them before evidence is written.
     current: Section,
 }
@@ -40,7 +41,7 @@ pub(super) struct Selector<'a> {
     pub(super) table: Option<&'a dyn WatermarkStore>,
     /// The cluster as the client sees it now.
     pub(super) cluster: Section,
-    pub(super) ignored: IgnoredCopies,
+    pub(super) copies: Copies,
 }
 
 impl Selector<'_> {
@@ -71,7 +72,9 @@ impl Selector<'_> {
 
         let read: BTreeSet<_> = own.into_keys().chain([own_id]).collect();
         let listed = read.iter().map(|id| (*id, listed.remove(id).unwrap_or_default())).collect();
-        let mut selection = Selection { own: own_id, read, listed, current: self.cluster.clone() };
+        let current = self.cluster.clone();
+        let mut selection =
+            Selection { own: own_id, read, ignored: BTreeSet::new(), listed, current };
         self.add_others(&mut selection, others).await?;
         Ok(selection)
     }
@@ -88,7 +91,26 @@ impl Selector<'_> {
         for (id, listed) in &selection.listed {
             self.index.extend(*id, listed, &selection.current).await?;
         }
+        self.record_derived_node().await?;
         Ok(selection)
+    }
+
+    /// Notes one node in the store's journal if its ID is [derived](is_derived_id). The start times
+    /// there are under host IDs, which then do not show where a restored store came from.
+    async fn record_derived_node(&self) -> Result<(), StoreError> {
+        let Index { store, deadline, .. } = self.index;
+        let node = self.cluster.nodes.iter().copied().find(is_derived_id);
+        let scope = Kind::Node.scope(WatermarkKind::Store, store);
+        let (Some(table), Some(node), Some(scope)) = (self.table, node, scope) else {
+            return Ok(());
+        };
+
+        let entry = Entry::default().encode(Kind::Node);
+        match table.raise_watermark(&scope, &name_of(node), entry, deadline).await {
+            Err(error) if error.is_transient() => Err(error),
+            // A client that cannot write this table reserves nothing.
+            _ => Ok(()),
+        }
     }
 
     fn is_own(&self, section: &Section) -> bool {
@@ -119,21 +141,17 @@ impl Selector<'_> {
         let related = &own_instances | &sources;
         for (id, section) in unrecorded {
             // The lack of a record means nothing in a store whose clients record no nodes.
-            let is_copy = self.shares_data(&section, &related)
+            let is_copy = self.copies == Copies::Ignore
+                && section.shares_data(&related)
+                && !section.is_shared
                 && (!sources.is_empty() || self.records_nodes(selection, &own_instances).await?);
-            if !is_copy || section.is_shared {
+            if is_copy {
+                selection.ignored.insert(id);
+            } else {
                 selection.read.insert(id);
             }
         }
         Ok(())
-    }
-
-    /// Returns whether the store of `section` has the data of one of `instances`. If not, it may be
-    /// a lost store that this one replaces, whose evidence a recovery needs.
-    fn shares_data(&self, section: &Section, instances: &BTreeSet<Uuid>) -> bool {
-        let has_same_table = !section.instances.is_disjoint(instances);
-        !section.origins.is_disjoint(instances)
-            || (has_same_table && self.ignored == IgnoredCopies::Presumed)
     }
 
     /// Returns whether the clients of this cluster record its nodes (S24). The host still shows

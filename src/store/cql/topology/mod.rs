@@ -10,6 +10,7 @@
 //! - If it cannot read `system.peers` or `system.local`, it leaves out the nodes of that table.
 //! - For an unknown keyspace or strategy, it reports a single replica.
 
+mod identity;
 mod members;
 mod placement;
 mod silence;
@@ -115,7 +116,7 @@ impl Discovery {
         }
     }
 
-    /// Returns host IDs that identify the cluster. Any of them do, so a request is needed only if
+    /// Returns IDs of nodes that identify the cluster. Any of them do, so a request is needed only if
     /// the driver has invented its own.
     pub(super) async fn host_ids(
         self: &Arc<Self>,
@@ -124,11 +125,14 @@ impl Discovery {
         let driver = self.executor().session.get_cluster_state();
         let nodes = driver.get_nodes_info();
         if !nodes.iter().any(|node| is_placeholder(node)) {
-            return Ok(nodes.iter().map(|node| node.host_id).collect());
+            return Ok(nodes.iter().map(|node| identity::unique_id(node, &driver)).collect());
         }
 
         match self.topology(deadline).await {
-            Ok(topology) => Ok(topology.holders.all.keys().copied().collect()),
+            Ok(topology) => {
+                let ids = topology.holders.all.keys().copied();
+                Ok(ids.filter(|id| !identity::is_numbered(*id)).collect())
+            }
             Err(error) if error.is_transient() => Err(error),
             // The client then uses all of its host's evidence.
             Err(_) => Ok(BTreeSet::new()),
