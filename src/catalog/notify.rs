@@ -42,7 +42,7 @@ async fn post(
     if let Some(floor) = floor
         && record_floor(protocol, floor, deadline).await.is_some()
     {
-        notice = notice.with_floor();
+        notice = notice.sparing_buffers();
     }
     notices_of(&*protocol.store)?.post_notice(&notice, deadline).await
 }
@@ -55,7 +55,7 @@ async fn record_floor(protocol: &Protocol, floor: i64, deadline: Instant) -> Opt
 
     // The new notice replaces one that a follower may not have seen, so it must discard as much.
     let discards_all = |notice: &Notice| {
-        notice.kind == NoticeKind::Change && notice.sequence == *name && !notice.has_floor()
+        notice.kind == NoticeKind::Change && notice.sequence == *name && !notice.spares_buffers()
     };
     let floor = if notices.iter().any(discards_all) { row.timestamp.value } else { floor };
 

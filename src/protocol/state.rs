@@ -68,7 +68,7 @@ impl Protocol {
     /// the protocol frees all of the key's memory (S23).
     pub(crate) fn for_key(parent: &Arc<Parent>, key: &Key) -> Result<Self, Error> {
         let shared = &parent.protocol;
-        let state = Arc::new(SequenceState::for_key(&shared.state, key.row_name(shared.name())?));
+        let state = SequenceState::for_key(&shared.state, key.row_name(shared.name())?);
         Ok(Self {
             outage: shared.outage.clone(),
             contention: Contention::of_key(),

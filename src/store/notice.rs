@@ -42,7 +42,7 @@ pub struct Notice {
 pub enum NoticeKind {
     /// An operator advanced, dropped or recovered the sequence.
     Change,
-    /// A client detected a rollback.
+    /// A client detected a rollback, or a recovery asks whether there was one.
     Rollback,
 }
 
@@ -77,13 +77,26 @@ impl Notice {
         Ok(Self { kind, sequence: sequence.clone(), id })
     }
 
-    /// Lets followers keep their buffered IDs beyond the sequence's floor in the journal.
-    pub(crate) fn with_floor(self) -> Self {
+    /// Lets followers keep buffered IDs: after a change, those beyond the sequence's floor in the
+    /// journal, and otherwise all of them.
+    pub(crate) fn sparing_buffers(self) -> Self {
         Self { id: Uuid::new_v8(self.id.into_bytes()), ..self }
     }
 
-    pub(crate) fn has_floor(&self) -> bool {
+    pub(crate) fn spares_buffers(&self) -> bool {
         self.id.get_version() == Some(uuid::Version::Custom)
+    }
+
+    /// Asks followers to check a sequence and to publish any loss. Unlike a change, this never lets
+    /// a stopped follower resume.
+    #[boxed]
+    pub(crate) async fn request_evidence(
+        store: &dyn Store,
+        sequence: &SequenceName,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let request = Self::new(NoticeKind::Rollback, sequence)?.sparing_buffers();
+        notices_of(store)?.post_notice(&request, deadline).await
     }
 
     /// Posts a new notice. Repeating the call is safe.

@@ -10,6 +10,7 @@
 
 mod decisions;
 mod flush;
+mod known_keys;
 mod lost_keys;
 mod lost_writes;
 mod open;
@@ -21,6 +22,7 @@ mod watermarks;
 use futures_util::future::{join, try_join};
 use tokio::time::Instant;
 
+pub(super) use self::known_keys::publish_keys;
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 pub(crate) use self::publish::{Followers, publish};

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
 use crate::evidence::{Kind, Urgency, Verdict, WatermarkReport};
+use crate::protocol::checks::publish_keys;
 use crate::protocol::handle::StoreHandle;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::{ClientRng, Entropy, boxed};
@@ -24,6 +25,8 @@ pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) enum Reason {
     /// A possibly stale read showed a loss. Stops the sequence if that is confirmed.
     Suspicion,
+    /// A recovery has asked for evidence. Keeps the buffered IDs, unless the check finds a loss.
+    Request,
     /// A loss was reported. Discards buffered IDs, which another client may have reserved
     /// again.
     Loss,
@@ -38,6 +41,7 @@ impl Reason {
     pub(super) fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::Suspicion, reason) | (reason, Self::Suspicion) => reason,
+            (Self::Request, reason) | (reason, Self::Request) => reason,
             _ if self == other => self,
             _ => Self::Change,
         }
@@ -93,7 +97,7 @@ pub(super) async fn check(
 
     // The store may also have lost a drop that only this host remembers. Refreshing the decisions
     // copies that back to the store (S27).
-    if reason == Reason::Loss
+    if matches!(reason, Reason::Loss | Reason::Request)
         && matches!(result, Err(Error::Stopped(_)))
         && protocol.refresh_decisions(deadline).await.is_err_and(|error| error.is_retryable())
     {
@@ -101,7 +105,10 @@ pub(super) async fn check(
     }
 
     match result {
-        Err(Error::Stopped(stop)) if stop.cause.is_loss() => Outcome::Lost,
+        Err(Error::Stopped(stop)) if stop.cause.is_loss() => {
+            publish_keys(store, &protocol.state);
+            Outcome::Lost
+        }
         Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
             Outcome::Done
         }
@@ -123,7 +130,7 @@ impl Protocol {
 
         // If the read failed, the remembered row still covers every buffered ID.
         if let Some(row) = self.state.row()
-            && reason != Reason::Suspicion
+            && !matches!(reason, Reason::Suspicion | Reason::Request)
         {
             self.discard(&row, floor.map(|entry| entry.to_floor(&row)));
         }

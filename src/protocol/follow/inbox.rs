@@ -79,10 +79,14 @@ impl Inbox {
         store: &StoreHandle,
         notices: &HashSet<Notice>,
     ) -> Vec<(SequenceName, Reason)> {
-        let posted = notices.difference(&self.seen.notices).map(|notice| match notice.kind {
-            NoticeKind::Change if notice.has_floor() => (notice.sequence.clone(), Reason::Advance),
-            NoticeKind::Change => (notice.sequence.clone(), Reason::Change),
-            NoticeKind::Rollback => (notice.sequence.clone(), Reason::Loss),
+        let posted = notices.difference(&self.seen.notices).map(|notice| {
+            let reason = match (notice.kind, notice.spares_buffers()) {
+                (NoticeKind::Change, true) => Reason::Advance,
+                (NoticeKind::Change, false) => Reason::Change,
+                (NoticeKind::Rollback, true) => Reason::Request,
+                (NoticeKind::Rollback, false) => Reason::Loss,
+            };
+            (notice.sequence.clone(), reason)
         });
 
         // Notices are never deleted, so a missing one suggests a restore.

@@ -4,7 +4,7 @@
 //! `protocol/mod.rs` lists the rules.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use uuid::Uuid;
 
@@ -23,6 +23,11 @@ pub(crate) struct SequenceState {
     pub(crate) location: Arc<str>,
     /// For a key, the state of its per-key sequence.
     pub(crate) parent: Option<Arc<Self>>,
+    /// For a per-key sequence, the states of its keys. Those that were dropped are removed whenever
+    /// the list would have to grow.
+    keys: Mutex<Vec<Weak<Self>>>,
+    /// Held while those keys are being published (S19).
+    pub(crate) publishing: Arc<tokio::sync::Mutex<()>>,
     progress: Mutex<Progress>,
     stop: OnceLock<Arc<Stop>>,
     is_superseded: AtomicBool,
@@ -70,6 +75,8 @@ impl SequenceState {
             sequence,
             location,
             parent: None,
+            keys: Mutex::default(),
+            publishing: Arc::default(),
             progress: Mutex::default(),
             stop: OnceLock::new(),
             is_superseded: AtomicBool::new(false),
@@ -81,12 +88,26 @@ impl SequenceState {
     }
 
     /// Creates the state of the key whose row is `name`.
-    pub(crate) fn for_key(parent: &Arc<Self>, name: SequenceName) -> Self {
+    pub(crate) fn for_key(parent: &Arc<Self>, name: SequenceName) -> Arc<Self> {
         let watermarks = WatermarkState::new(name.clone(), Some(parent.watermarks.clone()));
         let state = Self::new(name, parent.location.clone());
-        let state = Self { parent: Some(parent.clone()), watermarks, ..state };
+        let state = Arc::new(Self { parent: Some(parent.clone()), watermarks, ..state });
         state.set_per_key(true);
+
+        let mut keys = lock(&parent.keys);
+        if keys.len() == keys.capacity() {
+            keys.retain(|key| key.strong_count() > 0);
+            // Leave room, so that a full cache does not cause a search for every new key.
+            let live = keys.len();
+            keys.reserve(live);
+        }
+        keys.push(Arc::downgrade(&state));
         state
+    }
+
+    /// Returns the keys of this sequence that are still in memory.
+    pub(crate) fn keys(&self) -> Vec<Arc<Self>> {
+        lock(&self.keys).iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Returns the known parent row of a key.
