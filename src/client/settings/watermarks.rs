@@ -1,8 +1,10 @@
 //! The settings of the watermark locations outside the store.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+
+use rustix::fs::{Access, access};
 
 use super::config::variable_of;
 use super::{Config, Settings, password_in_url, user_directory};
@@ -14,6 +16,8 @@ use crate::runtime::boxed;
 use crate::store::sql::SqlWatermarks;
 #[cfg(all(feature = "cassandra", any(feature = "mysql", feature = "postgres")))]
 use crate::store::sql::schemas::SqlWatermarksExt as _;
+#[cfg(feature = "sqlite")]
+use crate::store::sqlite::SqliteStore;
 use crate::store::{WatermarkDirectory, WatermarkStore};
 use crate::text::{self, SqlUrl};
 
@@ -30,6 +34,8 @@ pub struct Watermarks {
     pub independent: Option<Independent>,
     /// Whether the default host location applies, but the user has no state directory.
     lacks_state_dir: bool,
+    /// For a SQLite store, the default location, which has a subdirectory for each file.
+    files_dir: Option<PathBuf>,
 }
 
 /// The store that `watermark_store` selects.
@@ -55,9 +61,12 @@ impl Watermarks {
                 locations.options =
                     locations.options.host(directory(text::path(&path).map_err(invalid)?));
             }
-            // A SQLite store already syncs every reservation to this host's disk.
-            None if is_file => {}
             None => match user_directory("XDG_STATE_HOME", ".local/state")? {
+                // A file loses no writes in a crash, so it can do without a directory.
+                state if is_file => {
+                    let path = state.map(|state| state.join("lseq/watermarks/files"));
+                    locations.files_dir = path.filter(|path| is_writable(path));
+                }
                 Some(state) => {
                     locations.options =
                         locations.options.optional_host(directory(state.join("lseq/watermarks")));
@@ -93,11 +102,38 @@ impl Watermarks {
         }
 
         let mut options = self.options.clone();
+        if let Some(directory) = self.directory_of_file(store, timeout).await? {
+            options = options.optional_host(Arc::new(WatermarkDirectory::new(directory)));
+        }
         if let Some(watermark_store) = &self.independent {
             options = options.independent(watermark_store.connect(store, timeout).await?);
         }
         Ok(store.with_watermarks(options))
     }
+
+    /// Returns the default directory of a SQLite store. It is named after the file's ID, so that its
+    /// evidence applies to a restored backup, but not to a new file at the same path.
+    #[cfg_attr(not(feature = "sqlite"), expect(unused, clippy::unused_async, reason = "no files"))]
+    async fn directory_of_file(
+        &self,
+        store: &StoreHandle,
+        timeout: Duration,
+    ) -> Result<Option<PathBuf>, Error> {
+        #[cfg(feature = "sqlite")]
+        if let (Some(parent), Some(file)) = (&self.files_dir, store.downcast::<SqliteStore>()) {
+            let id = file.file_id(crate::runtime::deadline(timeout)?).await;
+            let location = store.location_arc().clone();
+            let id = id.map_err(|error| Error::from_read_error(location, timeout, error))?;
+            return Ok(Some(parent.join(id.to_string())));
+        }
+        Ok(None)
+    }
+}
+
+/// Returns whether this process can write to the directory `path`, or create it.
+fn is_writable(path: &Path) -> bool {
+    let existing = path.ancestors().find(|path| path.exists());
+    existing.is_some_and(|path| path.is_dir() && access(path, Access::WRITE_OK).is_ok())
 }
 
 impl Independent {

@@ -140,6 +140,19 @@ impl SqliteStore {
         &self.path
     }
 
+    /// Returns the ID that this file shares with its backups, but not with a new file at its path.
+    pub(crate) async fn file_id(&self, deadline: Instant) -> Result<Uuid, StoreError> {
+        if let Some(id) = self.read_transaction(deadline, tables::read_file_id).await? {
+            return Ok(id);
+        }
+        let assign = |db: &Connection| {
+            tables::assign_file_id(db)?;
+            tables::read_file_id(db)
+        };
+        let id = self.write_transaction(deadline, assign).await?;
+        id.ok_or_else(|| refused("`file_id` in the table lseq_meta is not a UUID"))
+    }
+
     /// Runs `work` on a blocking thread.
     ///
     /// If the caller is canceled, the transaction still commits or rolls back (S11).

@@ -79,7 +79,19 @@ pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
 
 /// Creates the tables. Must be called in a transaction.
 pub(super) fn create(connection: &Connection) -> Result<(), Failure> {
-    Ok(connection.execute_batch(SCHEMA)?)
+    connection.execute_batch(SCHEMA)?;
+    assign_file_id(connection)
+}
+
+/// Gives the file a random ID, unless it has one.
+pub(super) fn assign_file_id(connection: &Connection) -> Result<(), Failure> {
+    let sql = "INSERT OR IGNORE INTO lseq_meta VALUES ('file_id', lower(hex(randomblob(16))))";
+    Ok(connection.execute_batch(sql)?)
+}
+
+pub(super) fn read_file_id(connection: &Connection) -> Result<Option<Uuid>, Failure> {
+    let sql = "SELECT value FROM lseq_meta WHERE key = 'file_id'";
+    Ok(connection.query_row(sql, [], |row| Ok(uuid(row, 0).ok())).optional()?.flatten())
 }
 
 const COLUMNS: &str =
