@@ -84,9 +84,6 @@ pub enum Suggestion<'a> {
     },
     Revive(&'a str),
 
-    // Not a dry run, whose exit code 0 could be taken for a finished recovery.
-    RecoverRestored,
-
     Discover,
     WritePlan,
     AddToPlan {
@@ -170,7 +167,6 @@ impl Suggestion<'_> {
                 on(&format!("recover --column={}", shell_word(&format!("{name}={column}"))), name)
             }
             Self::Revive(name) => on("recover --revive", name),
-            Self::RecoverRestored => "recover --incomplete --execute".to_owned(),
 
             Self::Discover => "migrate discover".to_owned(),
             Self::WritePlan => "migrate discover -o FILE".to_owned(),

@@ -7,11 +7,10 @@
 
 use uuid::Uuid;
 
-use super::{Action, Evidence, Plan, Target, dropped, parent};
+use super::{Action, Evidence, Plan, Source, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
-use crate::recovery::ext::CatalogExt as _;
 use crate::runtime::boxed;
 use crate::store::{NoticeKind, Row};
 use crate::values::{Definition, SequenceName};
@@ -196,6 +195,18 @@ pub(crate) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     notify_of_loss(catalog, name).await
 }
 
+/// Like [`publish`], but also records the furthest ID in the application's data as a watermark.
+pub(super) async fn publish_with_data(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+    publish(catalog, plan).await?;
+
+    let Evidence { name, row: Some(row), .. } = &plan.evidence else { return Ok(()) };
+    let scanned = plan.evidence.contradictions().filter(|it| matches!(it.source, Source::Data(_)));
+    let ids = scanned.filter_map(|seen| row.definition().align(seen.value));
+    let rows = ids.map(|id| Row { timestamp: id.into(), ..*row });
+    raise_to(&catalog.for_recovery(), name, Vec::from_iter(rows)).await?;
+    notify_of_loss(catalog, name).await
+}
+
 /// Returns the rows to publish for the watermarks that contradict the stored row.
 fn lost_rows(evidence: &Evidence) -> Vec<Row> {
     let stored_value = evidence.row.map(|row| row.timestamp.value);
@@ -220,7 +231,7 @@ fn lost_rows(evidence: &Evidence) -> Vec<Row> {
 
 /// Tells followers to check a sequence, if the store has notices.
 pub(super) async fn notify_of_loss(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
-    match catalog.request_evidence(name).await {
+    match catalog.post(NoticeKind::Rollback, name).await {
         Err(Error::Refused { .. }) => Ok(()),
         result => result,
     }

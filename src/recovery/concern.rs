@@ -10,7 +10,7 @@ use crate::values::{Definition, NarrowColumn};
 #[non_exhaustive]
 pub enum Concern {
     /// A source could not be read.
-    #[error("{0}; recovering without it (--ignore-unreadable) can reissue IDs")]
+    #[error("{0}{advice}", advice = .0.last_resort())]
     Unreadable(Box<Unreadable>),
     /// The row is missing, and no source has the definition.
     #[error(
@@ -67,10 +67,11 @@ pub enum Concern {
     /// The row is missing, so a drop may have been lost with it.
     #[error("no source shows a drop; if the sequence has existed and was dropped, drop it again")]
     MayBeDropped,
-    /// A watermark with this value belongs to another store instance.
+    /// A watermark with this value belongs to another cluster or store instance.
     #[error(
-        "the sequence has watermarks from other tables with the same names; pass --all-watermarks \
-         if this store replaces those tables, or --own-watermarks if it is unrelated to them"
+        "the sequence has watermarks from another cluster or other tables with the same names; pass \
+         --all-watermarks if their IDs were ever used for this store's data, or --own-watermarks if \
+         they belong to a rehearsal or an unrelated store"
     )]
     ForeignWatermark(i64),
     /// The sequence is per-key, but a source has an ID without a key.
@@ -84,13 +85,19 @@ pub enum Concern {
         "the sequence is not per-key, but a source says that it is; check the name and the store"
     )]
     NotPerKey,
-    /// A per-key sequence would be in service although its evidence may lack lost keys.
+    /// Keys may have moved further than their evidence shows.
     #[error(
-        "a key that was first used in the lost writes may be in no source, and would reissue its \
-         IDs; pass the application's keys with --keys, --column or --scan, or --without-keys if \
-         there is no such key"
+        "keys may have issued IDs that no source shows, and a table that was restored lacks them \
+         too; pass --keys with a current list of every key's last ID, or --key-margin with the most \
+         IDs that one key can have issued since the evidence"
     )]
     NoKeyEvidence,
+    /// Keys may have been used that no source names.
+    #[error(
+        "a key that was first used in the lost writes may be in no source, and would start again; \
+         pass --keys with a list that has every key, or --without-keys if there is no such key"
+    )]
+    UnnamedKeys,
     /// There is no evidence about any key.
     #[error("no source has any of the keys")]
     KeysNotChecked,
@@ -100,7 +107,8 @@ pub enum Concern {
     /// The operator's keys lack this many known ones, so they may also lack unknown ones.
     #[error(
         "the given keys lack {0} that other sources know, so they may be outdated or misspelled; \
-         pass the application's current keys, and add --without-keys only if those lack them too"
+         pass the application's current keys or, if those lack them too, add --key-margin and \
+         --without-keys"
     )]
     KeyListPartial(u64),
     /// This many keys cannot be compared or advanced.
@@ -123,6 +131,9 @@ pub enum Concern {
     /// The recovery depends on whether the evidence is complete, which nothing shows.
     #[error("the evidence may be incomplete; pass --complete or --incomplete")]
     Unanswered,
+    /// No source shows lost writes, but a restore could have erased all of them.
+    #[error("a restore cannot be ruled out; pass --complete or --incomplete, or scan a column")]
+    MayBeRestored,
     /// The sequence or a column has room for a default margin of only this many IDs.
     #[error(
         "the sequence or its columns have room for a default margin of only {0}, which may not cover \
@@ -152,6 +163,11 @@ impl Concern {
         Self::MarginNotApplied("pass --incomplete".to_owned())
     }
 
+    /// Returns whether this blocker asks the operator what the evidence lacks about keys.
+    pub(super) fn is_about_keys(&self) -> bool {
+        matches!(self, Self::NoKeyEvidence | Self::UnnamedKeys | Self::KeyListPartial(_))
+    }
+
     /// Returns a stable identifier, such as `out-of-bounds`.
     pub fn id(&self) -> &'static str {
         match self {
@@ -169,14 +185,14 @@ impl Concern {
             Self::ForeignWatermark(_) => "foreign-watermark",
             Self::KeyRequired => "key-required",
             Self::NotPerKey => "not-per-key",
-            Self::NoKeyEvidence => "no-key-evidence",
+            Self::NoKeyEvidence | Self::UnnamedKeys => "no-key-evidence",
             Self::KeysNotChecked => "keys-not-checked",
             Self::KeysWithoutEvidence(_) | Self::KeyListPartial(_) => "keys-without-evidence",
             Self::KeysFailed(_) => "keys-failed",
             Self::MarginNotApplied(_) => "margin-not-applied",
             Self::SmallMargin(_) => "small-margin",
             Self::ListNotFinal => "list-not-final",
-            Self::Unanswered => "unanswered",
+            Self::Unanswered | Self::MayBeRestored => "unanswered",
             Self::ReducedMargin(_) => "reduced-margin",
             Self::MarginPastInt => "margin-past-int",
             Self::NarrowColumn(_) => "narrow-column",

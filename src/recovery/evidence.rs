@@ -61,8 +61,10 @@ pub struct Evidence {
     pub(super) columns: Vec<ScannedColumn>,
     /// The target of a move that only a backup shows.
     pub(super) saved_move: Option<Uuid>,
-    /// Whether the caller has supplied the last IDs of keys.
+    /// Whether the caller has supplied the last IDs of keys, from a list or a scan.
     pub(super) has_key_values: bool,
+    /// Whether those include a list, which the operator presents as current.
+    pub(super) has_key_list: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
     pub(super) has_saved_keys: bool,
     /// Whether the watermark store has the furthest evidence of every key.
@@ -150,6 +152,11 @@ impl Evidence {
         self.row.is_none()
             && self.creation.is_none()
             && self.observations.iter().all(|seen| matches!(seen.source, Source::Data(_)))
+    }
+
+    /// Returns whether the sequence has no history, and its table was scanned.
+    pub(super) fn is_new_with_table(&self) -> bool {
+        self.has_no_history() && !self.columns.is_empty()
     }
 
     pub(super) fn has_claims(&self) -> bool {
@@ -342,6 +349,7 @@ async fn read(
         columns: Vec::new(),
         saved_move: None,
         has_key_values: false,
+        has_key_list: false,
         has_saved_keys: false,
         are_keys_independent: false,
         declaration: Declaration::Off,

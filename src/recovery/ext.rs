@@ -5,7 +5,7 @@ use super::{
 };
 use crate::catalog::{Catalog, to_name};
 use crate::error::Error;
-use crate::store::NoticeKind;
+use crate::store::Notice;
 use crate::values::{InvalidName, SequenceName};
 
 /// Plans and applies the recovery of one sequence.
@@ -105,8 +105,8 @@ impl CatalogExt for Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        // Unlike a change notice, this kind never lets a stopped follower resume.
-        self.post(NoticeKind::Rollback, &to_name(name)?).await
+        let name = &to_name(name)?;
+        self.retry(&|until| Notice::request_evidence(&**self.store.store(), name, until)).await
     }
 
     async fn plan_recovery<N>(&self, name: N, options: &RecoveryOptions) -> Result<Plan, Error>

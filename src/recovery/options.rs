@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use self::Completeness::{Complete, Incomplete, Unstated};
 use super::source::{Observation, Source, Unreadable};
-use crate::store::{Row, StoreError};
+use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::Definition;
 
 /// The state of a sequence at an earlier time or in another store.
@@ -78,8 +78,8 @@ pub struct RecoveryOptions {
     pub(crate) ignore_unreadable: bool,
     pub(crate) per_key: bool,
     pub(crate) without_keys: bool,
-    pub(crate) all_keys: bool,
-    pub(crate) has_lost_writes: bool,
+    /// The watermarks that this host has from clusters that look like copies of the store (S41).
+    pub(crate) of_copies: Vec<DurableWatermark>,
     /// Whether the sequence may have lost writes that no source shows.
     pub(crate) is_in_doubt: bool,
     /// Whether the operator has selected the sequence by its name.
@@ -130,14 +130,14 @@ impl RecoveryOptions {
     }
 
     /// Sets whether to use every watermark in the store's scope, even those that appear to belong
-    /// to an unrelated store with the same name.
+    /// to a copy of the store, or to an unrelated store with the same name.
     pub fn all_watermarks(mut self, enabled: bool) -> Self {
         self.all_watermarks = enabled;
         self
     }
 
-    /// Sets whether to disregard the watermarks that appear to belong to an unrelated store with
-    /// the same name. Without this or [`all_watermarks`](Self::all_watermarks), they are a blocker.
+    /// Sets whether to disregard the watermarks that appear to belong to a copy or an unrelated
+    /// store. Without this or [`all_watermarks`](Self::all_watermarks), they are a blocker.
     pub fn own_watermarks(mut self, enabled: bool) -> Self {
         self.own_watermarks = enabled;
         self
@@ -169,9 +169,8 @@ impl RecoveryOptions {
     /// recorded block, whichever is larger. Otherwise it is a million IDs or ten such blocks. Both
     /// are limited to 1% of the remaining IDs.
     ///
-    /// For each key of a per-key sequence, the default is 100 IDs, but at most 1% of the capacity.
-    /// A `RecoveryRun` gives keys and strict sequences none if a watermark store has all their
-    /// evidence.
+    /// Keys have no default, so a per-key sequence with incomplete evidence stays stopped without a
+    /// margin. Strict sequences get none if a watermark store has all their evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self
@@ -201,17 +200,10 @@ impl RecoveryOptions {
         self
     }
 
-    /// Sets whether to put a per-key sequence into service on the evidence of its watermarks alone.
-    /// A lost key that they do not show then restarts and reissues its IDs.
+    /// Confirms that the evidence names every key that has been used. A margin cannot cover any
+    /// other key, which would restart and reissue its IDs.
     pub fn without_keys(mut self, enabled: bool) -> Self {
         self.without_keys = enabled;
-        self
-    }
-
-    /// Sets whether the margin also moves the keys that no evidence shows to be behind. Each
-    /// recovery with this option then moves every key again.
-    pub fn all_keys(mut self, enabled: bool) -> Self {
-        self.all_keys = enabled;
         self
     }
 
@@ -219,6 +211,12 @@ impl RecoveryOptions {
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
         self.ignore_unreadable = enabled;
         self
+    }
+
+    /// Returns the margin that the operator has chosen for keys.
+    pub(super) fn given_key_margin(&self) -> Option<u64> {
+        let own = self.margin.filter(|_| !self.is_margin_shared);
+        self.key_margin.or(own).filter(|ids| *ids > 0)
     }
 
     /// Returns whether the operator has accepted a jump of any size, as `--yes` does.
@@ -231,7 +229,6 @@ impl RecoveryOptions {
     pub(super) fn answer(&self) -> Completeness {
         match self.completeness {
             Unstated if self.margin == Some(0) => Complete,
-            Unstated if self.all_keys => Incomplete,
             stated => stated,
         }
     }

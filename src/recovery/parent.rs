@@ -4,7 +4,7 @@
 //! UUID in `created`. A client that finds a key behind its watermark *marks* that row, which stops
 //! all keys until a recovery. `recovery/mod.rs` defines the other terms.
 
-use super::options::Completeness::{Complete, Unstated};
+use super::options::Completeness::Complete;
 use super::{
     Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target, apply, dropped,
 };
@@ -15,8 +15,8 @@ use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::Definition;
 
-/// Keys buffer nothing, so the margin only covers IDs that did not reach the evidence.
-pub(super) const KEY_MARGIN_IDS: u64 = 100;
+/// The gap that an unused key leaves after the IDs of an existing table, for deleted rows.
+const TABLE_GAP_IDS: u64 = 100;
 
 /// Stops a per-key sequence for all clients until a recovery completes (S19).
 #[boxed]
@@ -113,15 +113,24 @@ impl Evidence {
             .unwrap_or(options.per_key)
     }
 
-    /// Returns the number of IDs that a key skips beyond its evidence.
+    /// Returns the number of IDs that a key skips beyond its evidence. Nothing bounds how far a key
+    /// has moved in lost writes, so there is no default for those.
     pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
-        let is_complete = match options.answer() {
-            _ if options.is_in_doubt => false,
-            Unstated => !self.may_be_incomplete(),
-            answer => answer == Complete,
-        };
-        let usual = KEY_MARGIN_IDS.min(definition.capacity() / 100);
-        options.key_margin.or(options.margin).unwrap_or(if is_complete { 0 } else { usual })
+        let leaves_gap = self.starts_keys_from_table(options) && options.answer() != Complete;
+        let gap = if leaves_gap { TABLE_GAP_IDS.min(definition.capacity() / 100) } else { 0 };
+        options.given_key_margin().unwrap_or(gap)
+    }
+
+    /// Returns whether the operator has named a sequence whose keys only a table knows.
+    fn starts_keys_from_table(&self, options: &RecoveryOptions) -> bool {
+        options.is_named && !options.is_in_doubt && self.has_only_scanned_keys()
+    }
+
+    /// Returns whether a table was scanned, and neither a watermark nor a backup has any key.
+    pub(super) fn has_only_scanned_keys(&self) -> bool {
+        !self.columns.is_empty()
+            && !self.has_saved_keys
+            && self.key_watermarks.iter().all(|(_, count)| *count == 0)
     }
 
     /// Returns whether any source was in a position to know the sequence's keys.
@@ -149,6 +158,15 @@ impl Evidence {
     }
 }
 
+/// What the evidence leaves open about the keys of a sequence.
+enum KeyDoubt {
+    None,
+    /// Keys that no source names may have been used.
+    Names,
+    /// In addition, any key may be beyond its evidence.
+    Positions,
+}
+
 impl Plan {
     /// Chooses the action for a per-key sequence, sets the plan's target, and adds the warnings and
     /// blockers about its keys.
@@ -174,16 +192,8 @@ impl Plan {
             Some(_) => Action::Keep,
         };
 
-        let given_margin = options.key_margin.or(options.margin);
-        if !must_move_keys && given_margin.is_some_and(|ids| ids > 0) {
+        if !must_move_keys && options.given_key_margin().is_some() {
             self.warnings.push(Concern::margin_not_applied());
-        }
-
-        // The default margin shrinks if a key has few IDs. It may then not cover the lost writes,
-        // so the operator must choose one.
-        let is_default_small = given_margin.is_none() && margin < KEY_MARGIN_IDS;
-        if self.is_in_doubt && !self.stays_dropped && is_default_small {
-            self.blockers.push(Concern::SmallMargin(margin));
         }
 
         self.check_key_coverage(action, options);
@@ -191,15 +201,28 @@ impl Plan {
         action
     }
 
-    /// Blocks the recovery if a key may have been lost without leaving any evidence.
+    /// Blocks the recovery unless the position of every key is known, or the operator has bounded
+    /// it.
     fn check_key_coverage(&mut self, action: Action, options: &RecoveryOptions) {
         let KeyReport { total, unchecked, unlisted, .. } = self.keys.clone().unwrap_or_default();
-        let may_lack_keys = self.may_lack_keys(action, options);
+        let Evidence { has_key_values, has_key_list, .. } = self.evidence;
 
-        if may_lack_keys && !self.evidence.has_key_values {
-            self.blockers.push(Concern::NoKeyEvidence);
-        } else if may_lack_keys && self.is_in_doubt && unlisted > 0 {
-            self.blockers.push(Concern::KeyListPartial(unlisted));
+        let blocker = match self.key_doubt(action, options) {
+            KeyDoubt::None => None,
+            KeyDoubt::Names if has_key_values || options.without_keys => None,
+            KeyDoubt::Names => Some(Concern::UnnamedKeys),
+            // A scan does not replace the list, because the table may have been restored too.
+            KeyDoubt::Positions if has_key_list && (unlisted == 0 || !self.is_in_doubt) => None,
+            KeyDoubt::Positions => match (options.given_key_margin(), options.without_keys) {
+                (Some(_), true) => None,
+                _ if has_key_list => Some(Concern::KeyListPartial(unlisted)),
+                (Some(_), false) => Some(Concern::UnnamedKeys),
+                (None, _) => Some(Concern::NoKeyEvidence),
+            },
+        };
+
+        if let Some(blocker) = blocker {
+            self.blockers.push(blocker);
         } else if total == 0 && (self.keys.is_none() || unchecked > 0) {
             self.warnings.push(Concern::KeysNotChecked);
         } else if unchecked > 0 {
@@ -207,24 +230,30 @@ impl Plan {
         }
     }
 
-    /// Returns whether the sequence may have used keys that only the application still knows.
-    fn may_lack_keys(&self, action: Action, options: &RecoveryOptions) -> bool {
-        if self.stays_dropped || options.without_keys {
-            return false;
+    fn key_doubt(&self, action: Action, options: &RecoveryOptions) -> KeyDoubt {
+        let evidence = &self.evidence;
+        // A drop that the store or a backup has kept came after the last reservation.
+        let is_final = evidence.is_intact_drop() || options.saved.iter().any(|it| it.is_dropped);
+        if is_final && self.stays_dropped {
+            return KeyDoubt::None;
         }
         if self.is_in_doubt {
-            return true;
-        }
-        if options.answer() == Complete && self.evidence.has_key_source() {
-            return false;
+            return KeyDoubt::Positions;
         }
 
+        let is_complete = options.answer() == Complete;
         // Any key may be gone, including those that have never had a watermark.
-        if matches!(action, Action::Restore | Action::Revive) {
-            return self.evidence.may_be_incomplete();
+        let may_lack_keys = match action {
+            _ if self.stays_dropped || evidence.starts_keys_from_table(options) => false,
+            _ if is_complete && evidence.has_key_source() => false,
+            Action::Restore | Action::Revive => evidence.may_be_incomplete(),
+            _ => evidence.is_awaiting_recovery() && self.rests_on_store(),
+        };
+        match (may_lack_keys, is_complete) {
+            (false, _) => KeyDoubt::None,
+            (true, true) => KeyDoubt::Names,
+            (true, false) => KeyDoubt::Positions,
         }
-        let has_lost_writes = self.evidence.is_awaiting_recovery() || options.has_lost_writes;
-        has_lost_writes && self.rests_on_store()
     }
 
     /// Reports the keys that cannot move as proposed.
@@ -248,7 +277,7 @@ impl Plan {
 
     /// Returns whether only the store itself shows the keys to be intact. That proves nothing after
     /// a restore, which sets the store's watermarks back together with its rows.
-    pub(super) fn rests_on_store(&self) -> bool {
+    fn rests_on_store(&self) -> bool {
         let Evidence { is_per_key, key_watermarks, has_key_values, .. } = &self.evidence;
         let mut outside = key_watermarks.iter().filter(|(at, _)| at.kind != WatermarkKind::Store);
         *is_per_key && !has_key_values && !self.is_behind() && outside.all(|(_, count)| *count == 0)

@@ -136,9 +136,17 @@ impl Plan {
         match decision {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}
+            // The failed scan is the cause, and has its own blocker.
+            Err(Concern::NoDefinition | Concern::NoEvidence) if plan.awaits_scan() => {}
             Err(blocker) => plan.blockers.push(blocker),
         }
         plan
+    }
+
+    fn awaits_scan(&self) -> bool {
+        self.blockers.iter().any(|blocker| {
+            matches!(blocker, Concern::Unreadable(it) if matches!(it.source, Source::Data(_)))
+        })
     }
 
     /// Returns whether the store has lost writes to this sequence, and so perhaps to others.
@@ -156,7 +164,7 @@ impl Plan {
     }
 
     /// Returns whether the application's data has IDs, although all other sources agree that the
-    /// sequence has issued none.
+    /// sequence has issued none. The table of a new sequence counts even if it is empty.
     pub(super) fn is_unused_behind_table(&self) -> bool {
         let evidence = &self.evidence;
         let decisions = evidence.decisions();
@@ -170,19 +178,28 @@ impl Plan {
         }
 
         if evidence.is_per_key {
-            return evidence.columns.iter().any(|column| column.furthest.is_some())
+            let has_ids = evidence.columns.iter().any(|column| column.furthest.is_some());
+            return (has_ids || evidence.is_new_with_table())
                 && self.keys.as_ref().is_some_and(|keys| keys.missing == keys.total)
-                && evidence.key_watermarks.iter().all(|(_, count)| *count == 0)
-                && !evidence.has_saved_keys;
+                && evidence.has_only_scanned_keys();
         }
         evidence.row.is_none_or(|row| row.timestamp.value == row.definition().initial_value())
-            && evidence.contradictions().next().is_some()
+            && (evidence.contradictions().next().is_some() || evidence.is_new_with_table())
             && evidence.contradictions().all(|seen| matches!(seen.source, Source::Data(_)))
+    }
+
+    /// Returns whether a scan has found IDs that the sequence or one of its keys would issue again.
+    pub fn is_behind_table(&self) -> bool {
+        let evidence = &self.evidence;
+        let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
+        (has_lost_keys && !evidence.columns.is_empty())
+            || evidence.contradictions().any(|seen| matches!(seen.source, Source::Data(_)))
     }
 
     /// Returns whether the row or a key has to move.
     pub(crate) fn is_behind(&self) -> bool {
         self.is_in_doubt
+            || self.evidence.is_new_with_table()
             || self.evidence.contradictions().next().is_some()
             || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
     }
@@ -190,6 +207,11 @@ impl Plan {
     /// Returns the target, or an error if the plan has a blocker.
     pub(super) fn approved_target(&self) -> Result<Option<Target>, Error> {
         self.blockers.first().map_or(Ok(self.target), |blocker| Err(self.blocked(blocker)))
+    }
+
+    pub(super) fn block(&mut self, blocker: Concern) {
+        self.blockers.push(blocker);
+        self.action = Action::Blocked;
     }
 
     /// Turns the warnings that match into blockers.
@@ -210,10 +232,10 @@ impl Plan {
         self.evidence.check_kind(options)?;
 
         let has_no_evidence = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
-        // A watermark from other tables with the same names may belong to this store's past or to
-        // an unrelated store, and the operator must say which. If it is unrelated, and nothing else
+        // A watermark from another cluster or other tables may belong to this store's past or to an
+        // unrelated store, and the operator must say which. If it is unrelated, and nothing else
         // knows the name, the sequence is not this store's.
-        if let Some(value) = self.foreign_watermark() {
+        if let Some(value) = self.foreign_watermark(options) {
             if !options.own_watermarks {
                 return Err(Concern::ForeignWatermark(value));
             }
@@ -223,7 +245,7 @@ impl Plan {
         }
 
         let definition = definition.ok_or(Concern::NoDefinition)?;
-        if has_no_evidence {
+        if has_no_evidence && !self.evidence.is_new_with_table() {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
@@ -320,15 +342,13 @@ impl Plan {
 
     /// Returns the value of the furthest unused watermark that would contradict the row, or that
     /// stands for the watermarks of keys.
-    fn foreign_watermark(&self) -> Option<i64> {
+    fn foreign_watermark(&self, options: &RecoveryOptions) -> Option<i64> {
         let Evidence { row, watermarks, applicable, .. } = &self.evidence;
         let unused = watermarks.found.iter().filter(|found| !applicable.contains(found));
-        unused
-            .filter(|found| {
-                found.watermark.row.is_per_key() || found.watermark.contradicts(row.as_ref())
-            })
-            .max_by_key(|found| found.watermark.position())
-            .map(|found| found.watermark.row.timestamp.value)
+        (unused.map(|found| &found.watermark).chain(&options.of_copies))
+            .filter(|watermark| watermark.row.is_per_key() || watermark.contradicts(row.as_ref()))
+            .max_by_key(|watermark| watermark.position())
+            .map(|watermark| watermark.row.timestamp.value)
     }
 
     /// Reports sources with another definition. Fails if one runs in the opposite direction,

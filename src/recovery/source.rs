@@ -79,6 +79,16 @@ pub struct Unreadable {
     pub error: StoreError,
 }
 
+impl Unreadable {
+    /// Returns the advice on doing without this source, unless a later scan can succeed.
+    pub(super) fn last_resort(&self) -> &'static str {
+        match self.source {
+            Source::Data(_) if self.error.is_transient() => "",
+            _ => "; recovering without it (--ignore-unreadable) can reissue IDs",
+        }
+    }
+}
+
 impl From<WatermarkFailure> for Unreadable {
     fn from(failure: WatermarkFailure) -> Self {
         Self { source: Source::Watermark(failure.origin), error: failure.error }

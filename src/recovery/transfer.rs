@@ -89,7 +89,7 @@ impl<I: Input> Transfer<I> {
     /// [`Error::AlreadyExists`] if the target has another sequence with the same name.
     pub async fn plan(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
         clones::check_original(&self.source).await?;
-        self.recovery.plan().await?;
+        self.recovery.survey().await?;
         self.check(target).await
     }
 

@@ -98,7 +98,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let mut recovery = RecoveryRun::with_input(&catalog, options, console);
 
     // Planning a recovery compares every row with its evidence. The plan is never executed.
-    let planned = connection.wait(recovery.plan());
+    let planned = connection.wait(recovery.survey());
     check_reachable(&recovery)?;
     planned?;
     let exempt_none = |_: &SequenceName| false;

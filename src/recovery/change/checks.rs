@@ -39,7 +39,7 @@ pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
 #[boxed]
 pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
     let mut recovery = RecoveryRun::new(catalog, RecoveryOptions::default().own_watermarks(true));
-    recovery.plan().await?;
+    recovery.survey().await?;
 
     // These rows issue no IDs under any protection.
     let unusable = recovery.plans().filter(|(_, plan)| {

@@ -99,6 +99,7 @@ impl KeyRecovery {
         // parent row has lost.
         evidence.definition = Some(values.definition);
         evidence.has_key_values = values.has_supplied;
+        evidence.has_key_list = values.has_list;
         evidence.has_saved_keys = values.has_saved;
         evidence.are_keys_independent = values.is_independent;
         this.check(options, on_progress).await?;
@@ -124,7 +125,7 @@ impl KeyRecovery {
         let Self { catalog, plan, values, advance: checked, .. } = self;
         let margin = plan.evidence.key_margin(values.definition, options);
         let mut advance = KeyAdvance::default().max_jump(options.max_jump).margin(margin);
-        advance.all_keys = options.all_keys || options.is_in_doubt;
+        advance.all_keys = options.is_in_doubt;
 
         let mut report = plan.keys.take();
         let is_report_current =

@@ -31,6 +31,7 @@ pub struct KeyValues {
     table: KeyTable,
     total: u64,
     pub(super) has_supplied: bool,
+    pub(super) has_list: bool,
     pub(super) has_saved: bool,
     /// The number of keys that `check` has found to be current and removed from the table.
     current: u64,
@@ -48,6 +49,7 @@ impl KeyValues {
             table: KeyTable::new()?,
             total: 0,
             has_supplied: false,
+            has_list: false,
             has_saved: false,
             current: 0,
             findings: KeyReport::default(),
@@ -60,12 +62,24 @@ impl KeyValues {
         self.definition
     }
 
-    /// Adds an ID that was issued for `key`. A repeated key keeps its furthest ID.
+    /// Adds an entry of a key list. A repeated key keeps its furthest ID.
     ///
     /// # Errors
     ///
     /// [`Error::InvalidOption`] if `id` lies past the end of the sequence.
     pub fn add(&mut self, key: &Key, id: i64) -> Result<(), Error> {
+        self.has_list = true;
+        self.supply(key, Entry { value: id, is_supplied: true, is_independent: false })
+    }
+
+    /// Like [`add`](Self::add), for an ID from a table. Add any list first, so that the table cannot
+    /// hide which keys the list lacks.
+    pub fn add_scanned(&mut self, key: &Key, id: i64) -> Result<(), Error> {
+        self.supply(key, Entry { value: id, is_supplied: !self.has_list, is_independent: false })
+    }
+
+    fn supply(&mut self, key: &Key, entry: Entry) -> Result<(), Error> {
+        let id = entry.value;
         let end = self.definition.end();
         if self.definition.is_beyond(id, end) {
             return Err(invalid(format!(
@@ -73,7 +87,7 @@ impl KeyValues {
             )));
         }
         self.has_supplied = true;
-        self.merge(key, Entry { value: id, is_supplied: true, is_independent: false })
+        self.merge(key, entry)
     }
 
     /// Adds the keys of a backup. Unlike those from [`add`](Self::add), they may be outdated.

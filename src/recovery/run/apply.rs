@@ -24,15 +24,7 @@ impl<I: Input> RecoveryRun<I> {
         self.check_emptied_store()?;
 
         let began = Instant::now();
-        if self.is_unanswered {
-            // The operator has yet to say whether the evidence is complete, so block the plans that
-            // depend on the answer.
-            for proposal in
-                self.candidates.iter_mut().flat_map(|candidate| candidate.proposal.as_mut())
-            {
-                proposal.plan_mut().block_on(|concern| matches!(concern, Concern::Unanswered));
-            }
-        } else {
+        if !self.is_unanswered {
             // Stop the sequences that need the margin first, so that an interrupted run cannot
             // leave one in service without it.
             self.open_margins().await?;
@@ -68,7 +60,8 @@ impl<I: Input> RecoveryRun<I> {
 
         let catalog = self.catalog.clone();
         try_join(disk::await_sync(&catalog, began), self.await_skip()).await?;
-        self.restore_protection().await
+        self.restore_protection().await?;
+        self.margins.finish(&catalog).await.map_err(Error::after_change)
     }
 
     /// Ends the remaining stops for a restore (S39): those of sequences that needed no change, and
@@ -167,10 +160,15 @@ impl<I: Input> RecoveryRun<I> {
         // An open entry makes a loss count as known, so the sequences that show one come last.
         in_doubt.sort_by_key(|candidate| candidate.shows_loss());
 
+        if in_doubt.is_empty() {
+            return Ok(());
+        }
+
         let tag = match self.margins.unfinished_recovery().filter(|_| !self.has_new_loss) {
             Some(tag) => tag,
             None => self.catalog.begin().await?.0.creation()?,
         };
+        self.margins.begin(&self.catalog, tag).await?;
         for candidate in in_doubt {
             self.margins.open(&self.catalog, candidate, tag).await?;
         }
@@ -186,7 +184,7 @@ impl<I: Input> RecoveryRun<I> {
         let mut timeouts = Timeouts::default();
         for index in 0..candidates.len() {
             let candidate = &mut candidates[index];
-            let stopped = stop(&self.catalog, candidate).await;
+            let stopped = stop(&self.catalog, candidate, &self.input).await;
             let outage = timeouts.check(stopped.as_ref().err());
             candidate.keep_error(stopped);
             if outage.is_err() {
@@ -283,9 +281,23 @@ impl<I: Input> RecoveryRun<I> {
 
 /// Makes all clients refuse a sequence that has lost writes and is not recovered at once, and the
 /// keys of one that is in doubt (S19).
-async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
+async fn stop(
+    catalog: &Catalog,
+    candidate: &mut Candidate,
+    input: &impl Input,
+) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
     dropped::restore_decisions(catalog, plan).await?;
+
+    // Either answer moves the sequence past its tables. Until then, clients must not issue their
+    // IDs, and the next run must find them even if it scans nothing.
+    if matches!(plan.blockers[..], [Concern::Unanswered]) && plan.is_behind_table() {
+        return match &mut candidate.proposal {
+            Ok(Proposal::Keys(keys)) => keys.publish(&mut input.progress()).await,
+            Ok(Proposal::Row(plan)) => apply::publish_with_data(catalog, plan).await,
+            Err(_) => Ok(()),
+        };
+    }
 
     let stays_behind = !plan.evidence.is_repairable()
         && (!candidate.is_included() || plan.action == Action::Blocked);
@@ -311,7 +323,7 @@ fn not_notified(error: Error) -> Error {
 fn has_unsafe_keys(plan: &Plan) -> bool {
     // The operator's keys alone are no reason to stop: the list may be the wrong one.
     (plan.shows_lost_writes() && !plan.evidence.has_key_values)
-        || plan.blockers.iter().any(|blocker| matches!(blocker, Concern::NoKeyEvidence))
+        || plan.blockers.iter().any(Concern::is_about_keys)
 }
 
 /// Returns whether a blocker means that some of this host's watermarks were not published.
@@ -321,6 +333,7 @@ fn hides_evidence(blocker: &Concern) -> bool {
         Concern::NoDefinition
             | Concern::NoEvidence
             | Concern::NoKeyEvidence
+            | Concern::UnnamedKeys
             | Concern::OutOfBounds(_)
             | Concern::LargeJump(_)
     )

@@ -77,8 +77,8 @@ impl<I: Input> RecoveryRun<I> {
                 Incomplete => true,
                 Unstated => is_bypassed || candidate.may_be_incomplete(),
             };
-            let may_have_lost_keys =
-                candidate.plan().is_ok_and(has_lost_parent) && !candidate.continues_table();
+            let may_have_lost_keys = self.has_late_keys(candidate)
+                || (candidate.plan().is_ok_and(has_lost_parent) && !candidate.continues_table());
             let is_affected = self.has_new_loss || may_have_lost_keys;
             candidate.options.is_in_doubt || (is_affected && may_lack_evidence)
         };
@@ -101,9 +101,22 @@ impl<I: Input> RecoveryRun<I> {
                 // The operator expects lost writes, but no source shows any.
                 plan.block_on(is_unused_margin);
             }
+        }
+    }
 
+    /// Blocks the plans that depend on whether the evidence is complete, if the operator has not
+    /// said so. Without a sign of lost writes, these are the plans that could have missed a restore.
+    pub(super) fn require_answer(&mut self) {
+        let is_unstated = self.options.answer() == Unstated;
+        for candidate in self.candidates.iter_mut().filter(|candidate| candidate.is_included()) {
+            // The unfinished recovery has moved this sequence for any restore before it.
+            let is_settled = !is_unstated || self.margins.is_part_of_unfinished(&candidate.name);
+            let Ok(proposal) = &mut candidate.proposal else { continue };
+            let plan = proposal.plan_mut();
             if self.is_unanswered && plan.action != Action::Skip {
-                plan.warnings.push(Concern::Unanswered);
+                plan.block(Concern::Unanswered);
+            } else if !is_settled && plan.blockers.is_empty() && may_miss_restore(plan) {
+                plan.block(Concern::MayBeRestored);
             }
         }
     }
@@ -117,9 +130,14 @@ impl<I: Input> RecoveryRun<I> {
         }
 
         // A run that continues another must not move the finished sequences again.
-        let tag = self.margins.tag(name);
-        let is_finished = tag.is_some() && tag == self.margins.unfinished_recovery();
-        self.options.completeness == Incomplete && !is_finished
+        self.options.completeness == Incomplete && !self.margins.is_part_of_unfinished(name)
+    }
+
+    /// Returns whether a client has reported further keys since the unfinished recovery moved their
+    /// sequence. They belong to the same loss, for which the other sequences have moved already.
+    fn has_late_keys(&self, candidate: &Candidate) -> bool {
+        candidate.plan().is_ok_and(|plan| plan.evidence.is_awaiting_recovery())
+            && self.margins.is_part_of_unfinished(&candidate.name)
     }
 
     /// Returns whether a sequence shows lost writes that no earlier run has dealt with.
@@ -128,7 +146,8 @@ impl<I: Input> RecoveryRun<I> {
         let is_listed = candidate.options.saved.iter().any(|saved| !saved.is_dropped);
         let is_missing = candidate.plan().is_ok_and(|plan| plan.evidence.row.is_none());
         let is_loss = candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing);
-        (is_loss && !candidate.continues_table() && !self.margins.is_unfinished(&candidate.name))
+        let is_known = self.margins.is_unfinished(&candidate.name) || self.has_late_keys(candidate);
+        (is_loss && !candidate.continues_table() && !is_known)
             || self.margins.shows_restore(&candidate.name)
             || candidate.plan().is_ok_and(|plan| plan.evidence.decisions().show_loss())
     }
@@ -143,6 +162,15 @@ impl Candidate {
         let is_in_service = plan.action != Action::Skip && !plan.stays_dropped;
         is_in_service && (plan.evidence.is_per_key || (is_strict(plan) && !is_chosen))
     }
+}
+
+/// Returns whether a plan leaves its sequence in service without a margin, although none of its
+/// sources would show a restore.
+fn may_miss_restore(plan: &Plan) -> bool {
+    let evidence = &plan.evidence;
+    let has_application_data = !evidence.columns.is_empty() || evidence.has_key_list;
+    let is_in_service = plan.target.is_some() && !plan.stays_dropped;
+    is_in_service && evidence.may_be_incomplete() && !has_application_data && !plan.is_behind()
 }
 
 fn is_strict(plan: &Plan) -> bool {

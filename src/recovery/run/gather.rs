@@ -15,7 +15,6 @@ use crate::evidence::{Entry, Kind};
 use crate::protocol::pacing::MARGIN_IDS;
 use crate::recovery::ext::CatalogExt as _;
 use crate::recovery::options::Completeness::Incomplete;
-use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -59,9 +58,11 @@ impl<I: Input> RecoveryRun<I> {
             inventory = self.catalog.inventory().await?;
         }
 
+        self.read_copies(&inventory).await?;
         let mut selected = self.names.clone();
         if self.names.is_empty() {
-            selected.extend(inventory.names.iter().cloned().chain(self.input.names()));
+            selected.extend(inventory.names.iter().chain(self.copies.keys()).cloned());
+            selected.extend(self.input.names());
         }
 
         self.read_margins(&inventory).await?;
@@ -70,7 +71,7 @@ impl<I: Input> RecoveryRun<I> {
         // because a name that was once mistyped would otherwise stay unfinished forever.
         let is_known =
             |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
-        self.margins.0.retain(|name, entry| is_known(name) || !entry.is_open);
+        self.margins.entries.retain(|name, entry| is_known(name) || !entry.is_open);
 
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
@@ -110,6 +111,22 @@ impl<I: Input> RecoveryRun<I> {
         self.examine(others, selected, inventory, Tables::ScanIfNeeded).await
     }
 
+    /// Reads what this host knows from clusters that look like copies, unless the operator has said
+    /// whether that applies. An earlier production cluster looks just like a rehearsal (S41).
+    async fn read_copies(&mut self, inventory: &Inventory) -> Result<(), Error> {
+        if self.options.all_watermarks || self.options.own_watermarks {
+            return Ok(());
+        }
+        let locations = self.catalog.store.locations();
+        match self.catalog.retry(&|until| Box::pin(locations.read_copies(until))).await {
+            Ok(copies) => self.copies = copies,
+            // The location is reported as unreadable.
+            Err(_) if !inventory.unreadable.is_empty() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
     /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know
     /// further sequences could not be listed.
     async fn read_margins(&mut self, inventory: &Inventory) -> Result<(), Error> {
@@ -122,7 +139,8 @@ impl<I: Input> RecoveryRun<I> {
             let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string());
             return Err(self.catalog.store.refused(error));
         }
-        self.margins.0 = self.list_entries(Kind::Margin).await?;
+        self.margins.entries = self.list_entries(Kind::Margin).await?;
+        self.margins.recovery = self.list_entries(Kind::Recovery).await?.into_values().next();
         Ok(())
     }
 
@@ -153,6 +171,7 @@ impl<I: Input> RecoveryRun<I> {
             let mut options =
                 self.input.saved(name, options.instances(inventory.instances.clone()));
             options.is_named = self.names.contains(name);
+            options.of_copies = self.copies.get(name).cloned().unwrap_or_default();
             options.omits_data = tables == Tables::Omit;
             // `decide` settles later whether the sequence needs the margin. Starting with the
             // likely answer saves checking its keys twice.
@@ -168,7 +187,7 @@ impl<I: Input> RecoveryRun<I> {
                 && let Some(entry) = proposal.plan().evidence.decisions().margin()
                 && (entry.is_open || self.margins.is_open(name))
             {
-                self.margins.0.insert(name.clone(), entry);
+                self.margins.entries.insert(name.clone(), entry);
                 options.is_in_doubt = self.is_declared_in_doubt(name);
             }
 
@@ -185,7 +204,7 @@ impl<I: Input> RecoveryRun<I> {
     }
 
     /// Returns the options for a sequence that the operator has not named. A margin that was chosen
-    /// for another sequence can only enlarge its own.
+    /// for another sequence can only enlarge its own, and says nothing about its keys.
     fn shared_options(&self) -> RecoveryOptions {
         let given = &self.options;
         RecoveryOptions {
@@ -193,7 +212,6 @@ impl<I: Input> RecoveryRun<I> {
             // here, because any margin counts as consent to a gap, and 0 as complete evidence.
             margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
             is_margin_shared: true,
-            key_margin: given.key_margin.or(given.margin).filter(|ids| *ids > KEY_MARGIN_IDS),
             max_jump: given.max_jump,
             all_watermarks: given.all_watermarks,
             own_watermarks: given.own_watermarks,

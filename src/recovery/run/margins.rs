@@ -19,21 +19,25 @@ use crate::values::SequenceName;
 const REPETITION: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Default)]
-pub(super) struct Margins(pub(super) BTreeMap<SequenceName, Entry>);
+pub(super) struct Margins {
+    pub(super) entries: BTreeMap<SequenceName, Entry>,
+    /// The entry that stays open until a run succeeds, even if all sequences have moved.
+    pub(super) recovery: Option<Entry>,
+}
 
 impl Margins {
     pub(super) fn is_open(&self, name: &SequenceName) -> bool {
-        self.0.get(name).is_some_and(|entry| entry.is_open)
+        self.entries.get(name).is_some_and(|entry| entry.is_open)
     }
 
     /// Returns the tag of the operator's recovery that last involved a sequence.
     pub(super) fn tag(&self, name: &SequenceName) -> Option<Uuid> {
-        self.0.get(name)?.recovery()
+        self.entries.get(name)?.recovery()
     }
 
     /// Returns whether a client has stopped a sequence because another has shown a restore (S39).
     pub(super) fn shows_restore(&self, name: &SequenceName) -> bool {
-        self.0.get(name).is_some_and(|entry| entry.is_restore_stop())
+        self.entries.get(name).is_some_and(|entry| entry.is_restore_stop())
     }
 
     /// Returns whether an operator's recovery, rather than an automatic one, has left an entry
@@ -42,21 +46,50 @@ impl Margins {
         self.is_open(name) && self.tag(name).is_some()
     }
 
-    /// Returns the tag of the entries that a recent run has left open.
+    /// Returns the tag of the recovery that a recent run has left unfinished.
     pub(super) fn unfinished_recovery(&self) -> Option<Uuid> {
-        let open = self.0.iter().filter(|(name, _)| self.is_unfinished(name));
-        let latest = open.map(|(_, entry)| entry).min_by_key(|entry| entry.age())?;
+        let open = self.entries.iter().filter(|(name, _)| self.is_unfinished(name));
+        let open = open.map(|(_, entry)| *entry).chain(self.recovery.filter(|it| it.is_open));
+        let latest = open.min_by_key(|entry| entry.age())?;
         (latest.age() < REPETITION).then_some(latest.tag)
+    }
+
+    /// Returns whether the unfinished recovery has stopped or moved a sequence.
+    pub(super) fn is_part_of_unfinished(&self, name: &SequenceName) -> bool {
+        self.tag(name).is_some() && self.tag(name) == self.unfinished_recovery()
     }
 
     /// Returns the age of the latest entry, if all of them are closed.
     pub(super) fn time_since_finished(&self) -> Option<Duration> {
-        let is_finished = self.0.values().all(|entry| !entry.is_open);
-        self.0.values().map(|entry| entry.age()).min().filter(|_| is_finished)
+        let is_finished = self.entries.values().chain(&self.recovery).all(|entry| !entry.is_open);
+        self.entries.values().map(|entry| entry.age()).min().filter(|_| is_finished)
     }
 
     pub(super) fn has_recent_entry(&self) -> bool {
-        self.0.values().any(|entry| entry.age() < REPETITION)
+        self.entries.values().any(|entry| entry.age() < REPETITION)
+    }
+
+    /// Records that the recovery with `tag` has begun. Stopping the sequences reports a store that
+    /// keeps no journal.
+    pub(super) async fn begin(&mut self, catalog: &Catalog, tag: Uuid) -> Result<(), Error> {
+        let name = &Kind::Recovery.name();
+        match catalog.with_journal(|journal| journal.open(Kind::Recovery, name, tag)).await {
+            Ok(entry) => self.recovery = Some(entry),
+            Err(Error::Refused { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Records that the recovery has succeeded, unless a sequence still waits for it.
+    pub(super) async fn finish(&self, catalog: &Catalog) -> Result<(), Error> {
+        let is_waiting = self.entries.keys().any(|name| self.is_unfinished(name));
+        match self.recovery.filter(|entry| entry.is_open && !is_waiting) {
+            Some(Entry { tag, .. }) => {
+                catalog.close_entry(Kind::Recovery, &Kind::Recovery.name(), tag).await
+            }
+            None => Ok(()),
+        }
     }
 
     /// Stops a sequence until it has moved by the margin.
@@ -93,7 +126,7 @@ impl Margins {
         written: Result<Option<Entry>, Error>,
     ) -> Result<(), Error> {
         match written {
-            Ok(entry) => self.0.extend(entry.map(|entry| (candidate.name.clone(), entry))),
+            Ok(entry) => self.entries.extend(entry.map(|entry| (candidate.name.clone(), entry))),
             Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => {}
             Err(error) => return Err(error),
         }

@@ -16,7 +16,7 @@ mod input;
 mod margins;
 mod undo;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +31,7 @@ use super::{Plan, RecoveryOptions, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, Suggestion, invalid};
 use crate::evidence::{Declaration, lost_declaration};
+use crate::store::DurableWatermark;
 use crate::values::SequenceName;
 
 /// The recovery behind [`Recovery`](crate::recovery::Recovery), with what `lseq recover` needs
@@ -45,6 +46,8 @@ pub struct RecoveryRun<I = ()> {
     candidates: Vec<Candidate>,
     /// The sequences that have yet to move by the margin.
     margins: Margins,
+    /// The watermarks that this host has from clusters that look like copies of the store.
+    copies: BTreeMap<SequenceName, Vec<DurableWatermark>>,
     /// The watermark locations that could not be listed.
     unlisted: Vec<Unreadable>,
     /// Whether the run has found lost writes that no earlier run has dealt with.
@@ -72,6 +75,7 @@ impl<I: Input> RecoveryRun<I> {
             input,
             candidates: Vec::new(),
             margins: Margins::default(),
+            copies: BTreeMap::new(),
             unlisted: Vec::new(),
             has_new_loss: false,
             is_unanswered: false,
@@ -89,6 +93,14 @@ impl<I: Input> RecoveryRun<I> {
 
     /// Gathers the evidence and proposes a [plan](Self::plans) for each sequence. Changes nothing.
     pub async fn plan(&mut self) -> Result<(), Error> {
+        self.survey().await?;
+        self.require_answer();
+        Ok(())
+    }
+
+    /// Like [`plan`](Self::plan), for a caller that only [checks](Self::check_healthy) the store,
+    /// and so needs no answer from an operator.
+    pub async fn survey(&mut self) -> Result<(), Error> {
         self.plan_with(Servers::Ignore).await
     }
 
@@ -101,7 +113,9 @@ impl<I: Input> RecoveryRun<I> {
     /// Makes the plans that [`execute`](Self::execute) would carry out, so that the operator can
     /// confirm them before [`apply`](Self::apply).
     pub async fn prepare(&mut self) -> Result<(), Error> {
-        self.plan_with(Servers::Ask).await
+        self.plan_with(Servers::Ask).await?;
+        self.require_answer();
+        Ok(())
     }
 
     pub(super) async fn plan_with(&mut self, servers: Servers) -> Result<(), Error> {
@@ -216,7 +230,7 @@ impl<I: Input> RecoveryRun<I> {
         // S5: sequences may have stopped on the caller's handle.
         let mut locations = self.catalog.store.locations().options();
         if self.options.all_watermarks {
-            locations = locations.with_presumed_copies();
+            locations = locations.with_copies();
         }
         self.catalog.store = self.catalog.store.with_watermarks(locations);
         self.catalog.notice_error = Arc::default();

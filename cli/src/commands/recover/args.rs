@@ -25,7 +25,8 @@ use crate::scan::ScanArgs;
 /// every sequence moves by a margin. Any that you have not named are listed first, and at a
 /// terminal you are asked to confirm.
 ///
-/// A restore can erase all evidence of itself, so pass --incomplete after one.
+/// A restore can erase all evidence of itself. The command therefore succeeds only if each sequence
+/// has a scanned column or a watermark store, or if you pass --complete or --incomplete.
 ///
 /// With a new name and --column, it creates a sequence that continues an existing table, a million
 /// IDs after the largest one. Stop the table's old writers first. --complete avoids the gap.
@@ -36,8 +37,8 @@ use crate::scan::ScanArgs;
 /// the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
-  lseq recover               Review the evidence and the proposed changes
-  lseq recover --incomplete  Review them with a margin, after a restore or a TRUNCATE
+  lseq recover --incomplete  Review a recovery with a margin, after a restore or a TRUNCATE
+  lseq recover --complete    Review one without a margin, once every host has published
   lseq recover orders --column orders=shop.orders.id
                              Review how a new sequence would continue a table's IDs
 
@@ -67,16 +68,17 @@ pub(crate) struct Args {
     /// Copy this host's evidence of lost writes to the store, so that all clients refuse and a
     /// recovery on any host finds it; advances nothing
     #[arg(long, conflicts_with_all = [
-        "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "key_margin",
+        "execute", "from", "keys", "without_keys", "above", "margin", "key_margin",
         "revive", "yes", "complete", "incomplete", "dry_run",
     ])]
     pub(super) publish: bool,
-    /// Every client host has published, all clients have used an intact watermark store since the
-    /// backup, or no client or command has run since the backup was started; keys continue without
-    /// a gap
+    /// Nothing was lost, every client host has published, all clients have used an intact watermark
+    /// store since the backup, or no client or command has run since the backup was started; keys
+    /// continue without a gap
     #[arg(long, conflicts_with = "incomplete")]
     pub(super) complete: bool,
-    /// Some evidence may be lost; moves every sequence and key by the margin
+    /// Some evidence may be lost; moves every sequence by the margin, and needs --keys or
+    /// --key-margin for per-key sequences
     #[arg(long)]
     pub(super) incomplete: bool,
     /// Use a backup, or the saved output of `lseq --json list`, as evidence; can be repeated
@@ -86,22 +88,18 @@ pub(crate) struct Args {
     #[cfg(feature = "migrate")]
     #[arg(long, value_name = "PLAN", conflicts_with = "publish", hide_short_help = true)]
     pub(super) migration: Vec<PathBuf>,
-    /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads
-    /// standard input; can be repeated
+    /// Use a current CSV file of keys and their last IDs as evidence for a per-key sequence; `-`
+    /// reads standard input; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) keys: Vec<PathBuf>,
-    /// Confirm that the evidence shows every key; a lost key that it lacks reissues its IDs
+    /// Confirm that the evidence names every key that was used; any other key reissues its IDs
     #[arg(long, hide_short_help = true)]
     pub(super) without_keys: bool,
-    /// Move every key by the margin, even if no evidence shows it to be behind; each run moves the
-    /// keys again
-    #[arg(long, hide_short_help = true)]
-    pub(super) all_keys: bool,
     /// Use an ID that you know was issued as evidence
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
     /// IDs to skip beyond the evidence [default if it is incomplete: the larger of a billion and 100
-    /// blocks, at most 1% of those remaining; 100 for a key]; 0 implies --complete
+    /// blocks, at most 1% of those remaining; none for keys]; 0 implies --complete
     #[arg(long, value_name = "N", allow_negative_numbers = true, hide_short_help = true)]
     margin: Option<u64>,
     /// IDs to skip in each key [default: --margin]
@@ -111,10 +109,12 @@ pub(crate) struct Args {
     /// Bring the named sequences back even if they were dropped
     #[arg(long, requires = "names")]
     pub(super) revive: bool,
-    /// Use the watermarks of other tables with the same names, which this store replaces
+    /// Also use the watermarks of other clusters and tables with the same names, which this store
+    /// replaces
     #[arg(long, hide_short_help = true)]
     all_watermarks: bool,
-    /// Disregard the watermarks of other tables with the same names, which are unrelated
+    /// Disregard the watermarks of other clusters and tables with the same names, which belong to a
+    /// rehearsal or an unrelated store
     #[arg(long, hide_short_help = true, conflicts_with = "all_watermarks")]
     own_watermarks: bool,
     /// Proceed without evidence that cannot be read; this can reissue IDs
@@ -179,7 +179,6 @@ impl Args {
             .revive(self.revive)
             .max_jump(crate::commands::max_jump(self.yes))
             .per_key(self.per_key || (self.without_keys && self.definition.is_given()))
-            .all_keys(self.all_keys)
             .without_keys(self.without_keys)
             .all_watermarks(self.all_watermarks)
             .own_watermarks(self.own_watermarks)

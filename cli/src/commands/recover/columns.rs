@@ -132,7 +132,7 @@ impl<'a> Columns<'a> {
 
         self.scan_requested(name, definition, |column| {
             let session = cluster(connection)?.session();
-            let mut add = |key: &_, id| values.add(key, id);
+            let mut add = |key: &_, id| values.add_scanned(key, id);
             let mut bar = progress_bar(printer);
             connection.wait(scan_keys(session, column, options, definition, &mut add, &mut bar))
         })

@@ -82,7 +82,6 @@ impl Args {
         let continues_tables = !self.publish && recovery.only_continues_tables();
         let mut run = Run { args: &self, context, connection, names, recovery, continues_tables };
         if !self.publish {
-            run.warn_of_unseen_restore();
             run.warn_of_repetition();
             run.recovery.input().columns.report_scans();
             run.confirm_unnamed()?;

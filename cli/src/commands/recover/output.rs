@@ -28,8 +28,7 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
         describe_row(plan, sources, &mut add);
     }
 
-    // Whether the evidence is complete concerns all sequences, so the summary asks that once.
-    describe_concerns(plan, |warning| !matches!(warning, Concern::Unanswered), &mut add);
+    describe_concerns(plan, |_| true, &mut add);
     lines.join("\n")
 }
 
@@ -104,7 +103,7 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
         } else {
             "to widen them, name the sequence and pass its whole definition".to_owned()
         }),
-        Concern::NoKeyEvidence => Some(format!(
+        Concern::NoKeyEvidence | Concern::UnnamedKeys => Some(format!(
             "for a key list, run {} with the same options",
             Suggestion::RecoverKeys(name)
         )),
@@ -157,7 +156,9 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
     let state = match row {
         None => "missing",
         Some(row) if row.retired => "dropped",
-        Some(_) if plan.evidence.is_awaiting_recovery() => "stopped because a key has lost writes",
+        Some(_) if plan.evidence.is_awaiting_recovery() => {
+            "stopped because a key is behind its evidence"
+        }
         Some(_) => "present",
     };
     add("parent row", state.to_owned());

@@ -1,60 +1,16 @@
-//! What `lseq recover` says before it changes anything: which losses it could not look for, when
-//! the last recovery was, and which changes the operator may not expect.
+//! What `lseq recover` says before it changes anything: when the last recovery was, and which
+//! changes the operator may not expect.
 
 use std::io::{self, IsTerminal};
 
-use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::recovery::{Concern, Plan};
 use lamport_seq::recovery::{Action, Source};
 
 use super::Run;
-use super::summary::may_lack_evidence;
 use crate::failure::Failure;
-use crate::report::on_the_same_store;
 use crate::status_line;
 
 impl Run<'_> {
-    /// Says so if the run has found no lost writes, but its evidence would not show every restore.
-    pub(super) fn warn_of_unseen_restore(&self) {
-        let is_settled = self.args.complete || self.continues_tables || self.recovery.has_loss();
-        if is_settled || !self.any(may_lack_evidence) {
-            return;
-        }
-        if let Some(last) = self.last_recovery() {
-            self.context.printer.important_note(&format!(
-                "{last}; another is needed only if the store has lost writes since then"
-            ));
-        }
-
-        let message = |reason: &str| {
-            let text = format!(
-                "cannot rule out a restore, because {reason}; if the store was restored or \
-                 truncated and has not been recovered since, run {}, which moves every sequence \
-                 (add --from FILE if you have a backup)",
-                Suggestion::RecoverRestored
-            );
-            on_the_same_store(&text, self.context)
-        };
-
-        let columns = &self.recovery.input().columns;
-        let is_unscanned = |plan: &&Plan| {
-            may_lack_evidence(plan) && columns.sources(&plan.evidence.name).next().is_none()
-        };
-        let reason = if self.any(|plan| !plan.evidence.unreadable.is_empty()) {
-            "some evidence could not be read".to_owned()
-        } else if let Some(plan) = self.plans().find(is_unscanned) {
-            format!("no table was scanned for `{}`", plan.evidence.name)
-        } else if self.any(|plan| !matches!(plan.action, Action::Keep | Action::Skip)) {
-            "the store has no record of the IDs in the table".to_owned()
-        } else {
-            // No existing row is at risk, so this is no reason for an alarm.
-            self.context.printer.note(&message("a scan misses IDs in buffers and deleted rows"));
-            return;
-        };
-        // Printed even with `--quiet`, because the plans alone would suggest that all is well.
-        self.context.printer.important_warning(&message(&reason));
-    }
-
     /// Warns if the run adds the margin although nothing shows a loss since the last recovery.
     pub(super) fn warn_of_repetition(&self) {
         if let Some(last) = self.last_recovery().filter(|_| self.recovery.is_in_doubt()) {
@@ -62,7 +18,7 @@ impl Run<'_> {
         }
     }
 
-    fn last_recovery(&self) -> Option<String> {
+    pub(super) fn last_recovery(&self) -> Option<String> {
         let age = humantime::format_duration(self.recovery.time_since_last()?);
         Some(format!("the last recovery that the store records finished {age} ago"))
     }
@@ -140,21 +96,24 @@ impl Run<'_> {
 
     /// Explains how to move only the named sequences, if nothing but their tables suggests a loss.
     pub(super) fn suggest_continuing_tables(&self) {
-        let columns = &self.recovery.input().columns;
-        let is_behind_table = |plan: &Plan| {
-            let name = &plan.evidence.name;
-            self.names.contains(name)
-                && columns.sources(name).next().is_some()
-                && plan.evidence.contradictions().all(|seen| matches!(seen.source, Source::Data(_)))
-        };
-        let has_other_loss = self.any(|plan| plan.shows_lost_writes() && !is_behind_table(plan));
-
-        if !self.args.incomplete && self.any(is_behind_table) && !has_other_loss {
+        if !self.args.incomplete && self.has_only_tables_ahead() {
             self.note(
-                "if the store has lost nothing, and another generator has filled the table, pass \
-                 --complete --scan to move only the sequences that you have named",
+                "if the store has lost nothing, and another generator has filled the table, add \
+                 --complete --scan to move only the sequences that are behind their tables",
             );
         }
+    }
+
+    /// Returns whether scans are the only sign of lost writes. An import would explain them too.
+    pub(super) fn has_only_tables_ahead(&self) -> bool {
+        let is_only_behind_table = |plan: &Plan| {
+            let mut others = plan.evidence.contradictions();
+            plan.is_behind_table()
+                && !plan.evidence.is_awaiting_recovery()
+                && others.all(|seen| matches!(seen.source, Source::Data(_)))
+        };
+        self.any(is_only_behind_table)
+            && !self.any(|plan| plan.shows_lost_writes() && !is_only_behind_table(plan))
     }
 
     /// Returns why the recovery includes sequences that were not named.

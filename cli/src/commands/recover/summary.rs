@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::__private::recovery::Plan;
+use lamport_seq::__private::recovery::{Concern, Plan};
 use lamport_seq::recovery::Action;
 
 use super::Run;
@@ -27,9 +27,9 @@ pub(super) const DRY_RUN: &str =
 /// The number of hosts that a plan names because they have not published.
 const LISTED_HOSTS: usize = 5;
 
-const QUESTION: &str = "pass --complete if every host that has used the store has published, or if no \
-    client or command has run since the backup was started; otherwise pass --incomplete, which \
-    moves every sequence and key by the margin";
+const QUESTION: &str = "pass --complete if the store has lost nothing, if every host that has used \
+    it has published, or if no client or command has run since the backup was started; otherwise \
+    pass --incomplete, which moves every sequence by the margin";
 
 impl Run<'_> {
     /// Prints the notes that follow the plans, and decides whether the command has succeeded.
@@ -56,15 +56,7 @@ impl Run<'_> {
         } else if !args.publish {
             self.list_hosts()?;
             self.suggest_columns();
-            if recovery.is_unanswered() {
-                self.suggest_continuing_tables();
-            }
-            // The operator must say whether the evidence is complete before anything is advanced.
-            if recovery.is_unanswered() && args.execute {
-                let message = "the store has lost writes, and the evidence may be incomplete";
-                let hint = format!("no sequence was advanced; {QUESTION}");
-                return Err(Failure::refused(message).hint(hint).into());
-            }
+            self.require_answer()?;
             if failures == 0 {
                 self.note_unused_options();
             }
@@ -80,6 +72,27 @@ impl Run<'_> {
             self.advise_after_publishing();
         }
         Ok(())
+    }
+
+    /// Fails if the operator has yet to say whether the evidence is complete.
+    fn require_answer(&self) -> Result<(), Failure> {
+        let may_be_restored = |plan: &Plan| {
+            plan.blockers.iter().any(|blocker| matches!(blocker, Concern::MayBeRestored))
+        };
+        let message = if self.recovery.is_unanswered() && self.has_only_tables_ahead() {
+            self.suggest_continuing_tables();
+            "a table is ahead of its sequence, as after an import or a restore"
+        } else if self.recovery.is_unanswered() {
+            "a sequence is behind its evidence, and that evidence may be incomplete"
+        } else if self.any(may_be_restored) && !self.any(|plan| plan.action.is_change()) {
+            if let Some(last) = self.last_recovery() {
+                self.note(&format!("{last}; another is needed only after a later loss"));
+            }
+            "no source shows lost writes, but a restore can erase all evidence of itself"
+        } else {
+            return Ok(());
+        };
+        Err(Failure::refused(message).hint(format!("no sequence was advanced; {QUESTION}")))
     }
 
     fn advise_after_publishing(&self) {
@@ -160,10 +173,9 @@ impl Run<'_> {
         };
 
         self.note(&format!(
-            "no table was scanned for `{first}`{others}; a row whose ID is beyond the evidence and \
-             the margin would be overwritten. To start from the IDs in your data, pass --column \
-             SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the file that \
-             --config names"
+            "no table was scanned for `{first}`{others}; to start from the IDs in your data, pass \
+             --column SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the \
+             file that --config names"
         ));
     }
 
@@ -177,9 +189,6 @@ impl Run<'_> {
             self.note(&format!("{option} was not used: no selected sequence is {kind}"));
         };
 
-        if args.all_keys && !has_per_key {
-            note_unused("--all-keys", "per-key");
-        }
         if args.without_keys && !has_per_key {
             note_unused("--without-keys", "per-key");
         }
@@ -193,13 +202,10 @@ impl Run<'_> {
 
     /// Says what the plan assumes about the evidence, and what to do next.
     ///
-    /// A recovery is *unanswered* if the operator has yet to say whether the evidence is complete.
-    /// It is *in doubt* if it moves sequences by a safety margin because evidence may be missing.
+    /// A recovery is *in doubt* if it moves sequences by a margin because evidence may be missing.
     fn advise(&self) {
         let Self { args, recovery, .. } = self;
-        if recovery.is_unanswered() {
-            self.note(&format!("this plan assumes that the evidence is complete; {QUESTION}"));
-        } else if recovery.is_in_doubt() && !args.incomplete {
+        if recovery.is_in_doubt() && !args.incomplete {
             self.note(
                 "the evidence may be incomplete, so sequences move by the margin even if no source \
                  shows them to be behind; --complete avoids these gaps, unless the recovery has \
@@ -245,6 +251,6 @@ impl Run<'_> {
     }
 }
 
-pub(super) fn may_lack_evidence(plan: &Plan) -> bool {
+fn may_lack_evidence(plan: &Plan) -> bool {
     plan.target.is_some() && plan.evidence.may_be_incomplete()
 }

@@ -265,7 +265,7 @@ async fn fetch_page<T: OwnedRow>(
             Err(error) => failure::failed(LABEL, &error, limit),
         };
 
-        check_retryable(error, statement.get_page_size(), deadline)?;
+        check_retryable(error, &statement, deadline)?;
         sleep(RETRY_DELAY).await;
     };
 
@@ -275,7 +275,11 @@ async fn fetch_page<T: OwnedRow>(
 }
 
 /// Fails with `error`, and with a suitable hint, unless the same request is worth repeating.
-fn check_retryable(error: StoreError, page_size: i32, deadline: Instant) -> Result<(), StoreError> {
+fn check_retryable(
+    error: StoreError,
+    statement: &Statement,
+    deadline: Instant,
+) -> Result<(), StoreError> {
     if !error.is_transient() {
         // The default hints are about the store's own tables.
         return Err(error.with_hint(
@@ -285,15 +289,19 @@ fn check_retryable(error: StoreError, page_size: i32, deadline: Instant) -> Resu
 
     let is_late = Instant::now() + 2 * RETRY_DELAY >= deadline;
     // A smaller page may succeed, and the same one cannot get past its tombstones.
-    let needs_smaller_page = page_size > 1 || failure::is_tombstone_limit(&error);
+    let needs_smaller_page = statement.get_page_size() > 1 || failure::is_tombstone_limit(&error);
     if is_read_failure(&error) && (needs_smaller_page || is_late) {
         return Err(error);
     }
 
     if is_late {
-        return Err(error.with_hint(
-            "check that all nodes are up, or retry with a longer timeout or a lower rate",
-        ));
+        let hint = if statement.get_consistency() == Some(Consistency::All) {
+            "if a node is down, start it or pass --scan-consistency quorum; otherwise retry with a \
+             longer timeout or a lower rate"
+        } else {
+            "check that the nodes are up, or retry with a longer timeout or a lower rate"
+        };
+        return Err(error.with_hint(hint));
     }
     Ok(())
 }
