@@ -47,9 +47,15 @@ pub(crate) struct TestEnv {
 }
 
 impl TestEnv {
-    /// Creates an environment whose store is `ids.db` in the test directory.
+    /// Creates an environment whose store is `ids.db` in the test directory. Its host cannot write
+    /// the default watermark directory, so that a test decides which evidence survives.
     pub(crate) fn embedded() -> Self {
-        Self::bare().with("LSEQ_STORE", "sqlite:ids.db")
+        Self::bare().with("LSEQ_STORE", "sqlite:ids.db").with("XDG_STATE_HOME", "/dev/null")
+    }
+
+    pub(crate) fn with_default_directory(self) -> Self {
+        let state = self.path("state").display().to_string();
+        self.with("XDG_STATE_HOME", &state)
     }
 
     /// Creates an environment with no store configured.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lamport_seq::__private::recovery::KeyValues;
+use lamport_seq::__private::recovery::{KeyValues, RecoveryRun};
 use lamport_seq::__private::{CatalogExt as _, Follower, open_per_key};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{Store, WatermarkOptions};
@@ -136,7 +136,8 @@ async fn the_evidence_of_one_host_gets_a_margin() {
     let fleet = Fleet::with_host().await;
     open(&fleet.bare()).await.next_id("elsewhere").await.unwrap();
     fleet.lose_writes(&open(&fleet.protected()).await).await;
-    fleet.recover(RecoveryOptions::default().all_keys(true)).await;
+    let options = RecoveryOptions::default().complete(false).key_margin(100).without_keys(true);
+    RecoveryRun::new(&Catalog::new(&fleet.protected()), options).execute().await.unwrap();
     let tickets = open(&fleet.protected()).await;
     for (key, next) in [("acme", 104), ("globex", 102), ("elsewhere", 102)] {
         assert_eq!(tickets.next_id(key).await.unwrap(), next);

@@ -102,6 +102,8 @@ pub(super) struct State {
     pub(super) conflicts: u32,
     pub(super) instance: Uuid,
     pub(super) host_ids: Vec<Uuid>,
+    /// Replaces the host IDs in sections, as on Cassandra 6.0.
+    pub(super) derived_id: Option<Uuid>,
     /// If unset, new clients keep all evidence in the first section of their host.
     pub(super) reports_host_ids: bool,
     pub(super) schema: Schema,
@@ -227,6 +229,7 @@ impl Cluster {
             loses_next_swap: false,
             instance: Uuid::from_u128(1),
             host_ids: (1..).map(Uuid::from_u128).take(count).collect(),
+            derived_id: None,
             reports_host_ids: true,
             schema: Schema::Complete,
             survivors: None,
@@ -365,7 +368,10 @@ impl Interceptor for Cluster {
 
     fn host_ids(&self) -> Option<StoreFuture<'_, BTreeSet<Uuid>>> {
         let state = self.state();
-        let host_ids = state.host_ids.iter().copied().collect();
+        let host_ids = match state.derived_id {
+            Some(id) => [id].into(),
+            None => state.host_ids.iter().copied().collect(),
+        };
         state.reports_host_ids.then(|| Box::pin(async move { Ok(host_ids) }) as _)
     }
 

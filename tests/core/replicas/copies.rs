@@ -12,14 +12,14 @@ use uuid::Uuid;
 use super::*;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum TableId {
+pub(super) enum TableId {
     Kept,
     New,
 }
 
 impl Cluster {
     /// Restores a backup into a second cluster, whose host IDs start at `first_node`.
-    fn copy(&self, first_node: u128, table_id: TableId) -> Self {
+    pub(super) fn copy(&self, first_node: u128, table_id: TableId) -> Self {
         let copy = self.neighbor();
         copy.restore(&self.snapshot(0));
         copy.state().host_ids = (first_node..).map(Uuid::from_u128).take(3).collect();
@@ -30,11 +30,15 @@ impl Cluster {
         copy
     }
 
-    async fn alloc_from(&self, host: &MemoryStore, name: &str) -> Result<i64, Error> {
+    pub(super) async fn alloc_from(&self, host: &MemoryStore, name: &str) -> Result<i64, Error> {
         alloc(self.connect_from(host), name).await
     }
 
-    fn recovery_from(&self, host: &MemoryStore, options: RecoveryOptions) -> RecoveryRun {
+    pub(super) fn recovery_from(
+        &self,
+        host: &MemoryStore,
+        options: RecoveryOptions,
+    ) -> RecoveryRun {
         RecoveryRun::new(&Catalog::new(&self.connect_from(host)), options)
     }
 
@@ -159,7 +163,11 @@ async fn s41_a_real_restore_after_a_drill_uses_only_the_evidence_of_production()
     // New nodes cause a skip, which would otherwise stop the small sequence after its recovery.
     replacement.create_many(1).await;
     for restored in [replacement, production] {
-        let options = RecoveryOptions::default().margin(1000).all_watermarks(true);
+        let options = RecoveryOptions::default().margin(1000);
+        let asked = restored.recovery_from(&host, options.clone()).publish().await;
+        assert_contains!(asked.unwrap_err().to_string(), "--own-watermarks");
+
+        let options = options.own_watermarks(true);
         restored.recovery_from(&host, options).execute().await.unwrap();
         assert!(restored.alloc("orders").await.unwrap() > 3_000_001);
         restored.alloc_from(&host, "refunds").await.unwrap();
@@ -287,6 +295,22 @@ async fn s41_the_error_names_the_scope_if_a_clone_has_the_same_host_ids() {
     for (cluster, name) in [(&clone, "orders"), (&production, "refunds")] {
         let error = cluster.alloc_from(&host, name).await.unwrap_err();
         assert_contains!(error.hint().unwrap(), "--watermark-scope");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s41_derived_ids_tell_clusters_with_the_same_host_ids_apart() {
+    let host = MemoryStore::new();
+    let production = Cluster::start().await;
+    production.state().derived_id = Some(Uuid::new_v8([1; 16]));
+    production.alloc_from(&host, "orders").await.unwrap();
+    let copy = production.copy(1, TableId::Kept);
+    copy.state().derived_id = Some(Uuid::new_v8([2; 16]));
+
+    production.take_many(&host).await;
+    assert_matches!(copy.alloc_from(&host, "orders").await, Err(Error::Stopped(_)));
+    for name in NAMES {
+        production.alloc_from(&host, name).await.unwrap();
     }
 }
 

@@ -187,7 +187,7 @@ async fn s37_a_recovery_finds_no_loss_in_a_lagging_quorum() {
     let old = cluster.snapshot(0);
     cluster.alloc("orders").await.unwrap();
     cluster.damage_all_but(0, |tables| tables.timestamps.clone_from(&old.timestamps));
-    cluster.recover(RecoveryOptions::default()).await.unwrap();
+    cluster.recover(RecoveryOptions::default().complete(true)).await.unwrap();
     assert_eq!(cluster.alloc("orders").await.unwrap(), 3);
 }
 

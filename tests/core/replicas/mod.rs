@@ -9,6 +9,7 @@ mod one_down;
 mod opening;
 mod operator;
 mod placement;
+mod recoveries;
 mod restores;
 mod ring;
 mod simulation;

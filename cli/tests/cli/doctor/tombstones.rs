@@ -45,7 +45,7 @@ fn live_cassandra_only_expired_records_block_no_command() {
     .unwrap();
     let expiring = days_ago(80);
     write_tombstones(&live, expiring);
-    env.ok(&["recover", "orders"]);
+    env.ok(&["recover", "orders", "--complete"]);
     assert_contains!(env.ok(&["explain", "orders", "1"]), "issued by");
     assert!(with_id(&findings(env), "rolled-back").is_empty());
 

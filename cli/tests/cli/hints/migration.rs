@@ -102,7 +102,7 @@ pub(super) fn recovered_row(case: &Case) {
 }
 
 pub(super) fn lost_ranges(case: &Case) {
-    let env = after(&[]);
+    let env = after(&[]).with("LSEQ_WATERMARK_DIR", "off");
     add_table(&env, "items");
     assert_migrates(&env, &[DISCOVER, SEED, FENCE]);
     env.copy("ids.db", "backup.db");

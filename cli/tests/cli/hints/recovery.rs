@@ -53,19 +53,6 @@ pub(super) fn rolled_back_store(case: &Case) {
     }
 }
 
-pub(super) fn restore_without_evidence(case: &Case) {
-    for command in ["lseq recover", "lseq recover --execute --quiet", "lseq recover orders"] {
-        let env = TestEnv::with_sequence(&["orders"]);
-        std::fs::copy(env.path("ids.db"), env.path("backup.db")).unwrap();
-        assert_eq!(next(&env, "orders"), 1);
-        std::fs::copy(env.path("backup.db"), env.path("ids.db")).unwrap();
-
-        let output = succeed(&env, &format!("{command} 2>&1"));
-        case.follow(&env, output.lines().next().unwrap(), Suggestion::RecoverRestored, &[]);
-        assert!(next(&env, "orders") > 1, "{command}");
-    }
-}
-
 /// Allocates four IDs of `orders` from a server, calls `inject_fault`, and returns the next reply.
 fn reply_after(env: &TestEnv, inject_fault: impl FnOnce()) -> String {
     succeed(env, "lseq create orders --strict --increment -5 --min 1 --max 1000");

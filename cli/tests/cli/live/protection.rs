@@ -50,7 +50,7 @@ fn live_an_undeclared_store_is_only_read_until_init() {
     assert_contains!(env.ok(&["list"]), "orders");
     env.ok(&["backup", "ids.jsonl"]);
     assert_contains!(env.read("ids.jsonl"), "orders");
-    env.ok(&["recover"]);
+    env.ok(&["recover", "--complete"]);
 
     let server = Served::start_exactly(env.command(&[]), ["serve"].into_iter());
     assert_ne!(server.post(NEXT_ORDER).0, 200);

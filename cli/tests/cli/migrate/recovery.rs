@@ -185,7 +185,7 @@ fn sequence_revived_after_a_rollback_can_be_dropped_again() {
     env.execute(LOSE_ROW);
     env.ok(&RECOVER);
     env.fails(1, "it was dropped", &["alloc", "orders"]);
-    run(&env, "lseq recover orders --revive --execute");
+    run(&env, "lseq recover orders --revive --complete --execute");
     let last = ids(env.ok(&["alloc", "orders"]).as_bytes())[0];
     env.fails(1, ADOPT, &ROLLBACK);
     let (drop, rollback) = ("lseq drop --yes orders", "lseq migrate rollback --execute plan.toml");

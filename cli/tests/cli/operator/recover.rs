@@ -14,7 +14,6 @@ use super::scenario::{KEYS, ORDINARY, Operator, TICKETS};
 /// The application's data lacks at most this many of a counter's last IDs.
 const MAX_UNSTORED: i64 = 40;
 const DEFAULT_MARGIN: i64 = 1_000_000_000;
-const DEFAULT_KEY_MARGIN: i64 = 100;
 const KEY_LIST: &str = "data.csv";
 
 /// Whether the evidence is complete.
@@ -35,12 +34,14 @@ pub(super) struct Run {
     pub(super) is_answered: bool,
     /// Whether the command has asked for `--margin`.
     needs_margin: bool,
+    /// Whether the operator answers for keys with `--key-margin`.
+    has_key_margin: bool,
 }
 
 impl Run {
     pub(super) fn new(host: Host, answer: Answer) -> Self {
-        let (arguments, backup, is_answered, needs_margin) = Default::default();
-        Self { host, arguments, backup, answer, is_answered, needs_margin }
+        let (arguments, backup, is_answered, needs_margin, has_key_margin) = Default::default();
+        Self { host, arguments, backup, answer, is_answered, needs_margin, has_key_margin }
     }
 
     /// Returns this command for one sequence, with more options.
@@ -101,19 +102,6 @@ impl Operator {
             }
             let output = self.deployment.lseq(run.host, &command)?;
             let blockers = blockers(&output.stdout)?;
-            // A restore can undo a revival. The keys of a dropped sequence then move by the margin
-            // without a question, unless the operator has said that the evidence is complete.
-            let marks = [r#""per_key":true"#, r#""id":"dropped""#, r#""may_be_incomplete":true"#];
-            let has_margin = |line: &str| marks.iter().all(|mark| line.contains(mark));
-            let may_have_lost_revival =
-                self.history.revived.contains(TICKETS) && self.damaged.contains(TICKETS);
-            if !is_dry
-                && !run.is_answered
-                && may_have_lost_revival
-                && output.stdout.lines().any(has_margin)
-            {
-                self.history.gapless = None;
-            }
             if output.is_success && !is_dry {
                 self.note_recovered(run);
                 return Ok(());
@@ -173,6 +161,9 @@ impl Operator {
             Answer::Complete => Event::AnsweredComplete,
             Answer::Incomplete => Event::AnsweredIncomplete,
         }));
+        if run.has_key_margin {
+            self.history.gapless = None;
+        }
         if run.answer == Answer::Incomplete {
             self.history.gapless = None;
             self.migration.may_be_past_source |= run.is_answered && self.migration.is_rolled_back();
@@ -189,7 +180,7 @@ impl Operator {
         words.extend(run.arguments.iter().cloned());
         words.extend(run.backup.iter().map(|file| format!("--from {file}")));
         let margin = self.sufficient_margin(&ORDINARY) + HEADROOM;
-        let key_margin = self.sufficient_margin(&KEYS);
+        let mut has_key_margin = run.has_key_margin;
         match run.is_answered.then_some(run.answer) {
             None => {}
             Some(Answer::Complete) => words.push("--complete".to_owned()),
@@ -197,10 +188,11 @@ impl Operator {
                 words.push("--incomplete".to_owned());
                 let has_margin = run.needs_margin || margin > DEFAULT_MARGIN;
                 words.extend(has_margin.then(|| format!("--margin {margin}")));
-                let has_key_margin = has_margin || key_margin > DEFAULT_KEY_MARGIN;
-                words.extend(has_key_margin.then(|| format!("--key-margin {key_margin}")));
+                has_key_margin |= has_margin;
             }
         }
+        let key_margin = self.sufficient_margin(&KEYS);
+        words.extend(has_key_margin.then(|| format!("--key-margin {key_margin}")));
         words.join(" ")
     }
 
@@ -255,15 +247,17 @@ impl Operator {
             "no-definition" | "no-evidence" => ("--", Remedy::ByName(self.describe(sequence))),
             "no-key-evidence" => {
                 let has_new_keys = KEYS.iter().any(|key| self.oracle.is_unknown_to_store(key));
-                let omits_keys =
-                    (run.answer == Answer::Complete || !has_new_keys) && self.rng.bool();
-                if omits_keys && !self.has_unlisted_keys {
-                    ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
+                let names_all_keys = run.answer == Answer::Complete || !has_new_keys;
+                let has_no_list = KEYS.iter().all(|key| self.oracle.last_id(key) == 0);
+                if has_no_list || (names_all_keys && !self.has_unlisted_keys && self.rng.bool()) {
+                    run.has_key_margin |= message.contains("--key-margin");
+                    ("--keys", Remedy::ByName("--without-keys".to_owned()))
                 } else {
                     ("--keys", Remedy::ByName(self.list_keys()))
                 }
             }
             "keys-without-evidence" => {
+                run.has_key_margin = true;
                 ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
             }
             _ => bail!("dead end: the operator cannot settle `{id}`: {message}"),
@@ -285,9 +279,9 @@ impl Operator {
         counters.iter().map(|counter| self.stored_id(counter).abs()).max().unwrap() + MAX_UNSTORED
     }
 
-    /// Exports the keys in the application's data, and returns the option that passes them.
+    /// Writes a current list of the keys, and returns the option that passes them.
     pub(super) fn list_keys(&mut self) -> String {
-        let keys = KEYS.map(|key| (key, self.stored_id(key)));
+        let keys = KEYS.map(|key| (key, self.oracle.last_id(key)));
         if keys.iter().all(|(_, id)| *id == 0) {
             return "--without-keys".to_owned();
         }

@@ -30,14 +30,15 @@ impl Operator {
             return self.resume(host);
         }
         let servers = if self.rng.bool() { self.stop_servers() } else { Vec::new() };
-        self.publish_everywhere()?;
+        // Nothing forces the operator to publish, or to answer before the command asks.
+        let publishes = self.rng.u8(..3) > 0;
+        if publishes { self.publish_everywhere() } else { self.publish_old_drops() }?;
         self.drop_again(host)?;
-        let mut run = Run::new(host, self.answer(true));
+        let mut run = Run::new(host, self.answer(publishes));
         if self.rng.u8(..4) > 0 {
             run.backup = self.rng.choice(&self.history.backups).cloned();
         }
-        // A lost host is a reason for `--incomplete` even if the command finds no loss.
-        run.is_answered = run.answer == Answer::Incomplete || self.rng.bool();
+        run.is_answered = self.rng.bool();
         self.recover(&mut run)?;
         self.conclude(&run)?;
         self.start_servers(&servers);

@@ -43,6 +43,7 @@ fn live_per_key_truncation_is_found_and_recovered_from_data() {
     fails(env, 1, "for 2 of 2 keys", &format!("doctor {by_tenant}"));
     let recover = "recover --execute --wait=0s --margin=10";
     fails(env, 1, "--without-keys", &format!("{recover} --incomplete"));
+    let recover = format!("{recover} --without-keys");
     for expected in ["3 checked, 3 missing", "3 checked, 0 missing, 0 behind"] {
         prints(env, expected, &format!("{recover} {by_tenant} {column}:id:event:day"));
     }

@@ -41,11 +41,11 @@ fn lost_parent_needs_evidence_about_keys() {
     ] {
         fails(&env, exit, message, &format!("recover --execute --incomplete --json {arguments}"));
     }
-    prints(&env, "acme: no row -> 105", "recover tickets --keys keys.csv --incomplete");
+    prints(&env, "acme: no row -> 5", "recover tickets --keys keys.csv --incomplete");
     assert_eq!(rows(&env), 0);
     prints(&env, "tickets: restored", INCOMPLETE);
     prints(&env, "2 checked, 0 missing, 0 behind", RECOVER);
-    assert_eq!(ok(&env, "alloc tickets:acme"), "106\n");
+    assert_eq!(ok(&env, "alloc tickets:acme"), "6\n");
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn unchecked_keys_are_not_reported_as_safe() {
     // Keys of release 4e7dc60d have no watermarks.
     env.execute("DELETE FROM watermarks WHERE name LIKE 'tickets:%'");
     env.execute("UPDATE counters SET value = 1 WHERE name = 'tickets:acme'");
-    prints(&env, "tickets: keys not checked", "recover --execute");
+    prints(&env, "tickets: keys not checked", "recover --complete --execute");
     prints(
         &env,
         "2 checked, 0 missing, 1 behind, 1 without evidence",
@@ -148,8 +148,8 @@ fn dropped_sequence_is_revived_with_its_keys() {
     let env = truncated(&[]);
     ok(&env, "drop tickets --yes");
     fails(&env, 1, "skipped", RECOVER);
-    fails(&env, 1, "--without-keys", "recover tickets --revive --execute");
-    prints(&env, "2 checked, 0 missing", "recover tickets --revive --without-keys --execute");
+    fails(&env, 1, "--key-margin", "recover tickets --revive --execute");
+    prints(&env, "2 checked, 0 missing", "recover tickets --revive --complete --execute");
     assert_eq!(ok(&env, "alloc tickets:acme"), "6\n");
 }
 
@@ -187,7 +187,7 @@ fn stray_creation_record_of_a_key_is_skipped() {
         "DELETE FROM counters WHERE name = 'other'; DELETE FROM watermarks WHERE name = 'other';
          UPDATE sequences SET name = 'tickets:acme' WHERE name = 'other'",
     );
-    assert_eq!(env.json(&["recover", "--execute"])["sequence"], "tickets");
+    assert_eq!(env.json(&["recover", "--complete", "--execute"])["sequence"], "tickets");
     fails(&env, 1, "is a key", "recover tickets:acme");
 }
 

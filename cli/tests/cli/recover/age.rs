@@ -26,7 +26,7 @@ fn plan_shows_a_few_intact_drops_and_every_damaged_one() {
         env.ok(&["drop", name, "--yes"]);
     }
     assert_contains!(env.run(&["recover"]), "not shown: 3 more dropped sequences");
-    assert_eq!(env.ok(&["recover", "--json"]).lines().count(), 7);
+    assert_eq!(env.ok(&["recover", "--complete", "--json"]).lines().count(), 7);
 
     sql(&env, "UPDATE counters SET value = 1 WHERE name = 'f'");
     let plan = env.run(&["recover"]);
@@ -56,7 +56,7 @@ fn finished_recovery_is_mentioned_before_another_is_offered() {
     let env = rolled_back();
     assert!(!env.run(&["recover", "--incomplete", "--execute"]).contains(LAST));
     let plan = env.run(&["recover"]);
-    assert!(plan.find(LAST).unwrap() < plan.find("--incomplete --execute").unwrap(), "{plan}");
+    assert!(plan.find(LAST).unwrap() < plan.find("otherwise pass --incomplete").unwrap(), "{plan}");
     assert_contains!(env.run(&["recover", "--incomplete"]), LAST, "adds the margin again");
 
     sql(&env, "UPDATE counters SET value = 10");

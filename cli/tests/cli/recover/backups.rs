@@ -62,7 +62,7 @@ fn header_is_recognized_after_a_tool_has_rewritten_it() {
     let reordered = r#"{ "store": "sqlite:ids.db", "backup": 1 }"#;
     for header in [reordered, &format!("{}{header}", "\r\n".repeat(20))] {
         env.write("ids.jsonl", &format!("{header}\n{rest}"));
-        env.ok(&["recover", "--from", "ids.jsonl"]);
+        env.ok(&["recover", "--from", "ids.jsonl", "--complete"]);
         env.write("cut.jsonl", header);
         env.fails(2, "cut short", &["recover", "--from", "cut.jsonl"]);
     }
@@ -75,8 +75,8 @@ fn outdated_backup_does_not_pass_for_all_keys() {
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
     env.ok(&["init"]);
     let command = "recover --from ids.jsonl --execute --incomplete";
-    env.fails(1, "pass the application's keys", &on("off", command));
-    env.ok(&on("off", &format!("{command} --without-keys")));
+    env.fails(1, "--key-margin", &on("off", command));
+    env.ok(&on("off", &format!("{command} --key-margin 100 --without-keys")));
     assert_eq!(env.ok(&["alloc", "tickets:acme"]), "142\n");
 }
 
@@ -93,7 +93,7 @@ fn drop_in_a_backup_blocks_unless_the_sequence_was_revived() {
         env.fails(1, "lseq drop --yes x", &["recover", "--from", "ids.jsonl", "--execute"]);
         env.ok(&["drop", "x", "--yes"]);
         env.ok(&on("off", "recover x --revive --complete --execute"));
-        env.ok(&["recover", "--from", "ids.jsonl", "--execute"]);
+        env.ok(&["recover", "--from", "ids.jsonl", "--complete", "--execute"]);
     }
 }
 

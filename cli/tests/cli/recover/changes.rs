@@ -102,7 +102,10 @@ fn real_time_interrupted_removal_can_be_repeated_or_canceled() {
         restore(&env, "ids");
         interrupt(&env, &REMOVE);
         env.ok(if is_repeated { &REMOVE } else { &DECLARE });
-        assert_eq!(env.json(&["recover", "orders"])["may_be_incomplete"], is_repeated);
+        assert_eq!(
+            env.json(&["recover", "orders", "--complete"])["may_be_incomplete"],
+            is_repeated
+        );
         assert_continues(&if is_repeated { env.without(VARIABLE) } else { env });
     }
 }
@@ -189,7 +192,7 @@ fn real_time_removal_is_repeated_after_a_restore_only_once_the_store_is_recovere
     env.fails(1, "If the watermark store was removed, follow", &["alloc", "orders"]);
     let env = env.with(VARIABLE, URL);
     env.fails(1, "it has lost writes", &REMOVE);
-    env.ok(&["recover", "--execute", "--incomplete", "--without-keys"]);
+    env.ok(&["recover", "--execute", "--incomplete", "--key-margin=100", "--without-keys"]);
     env.ok(&REMOVE);
     let env = env.without(VARIABLE);
     for name in ["orders", "tickets:acme"] {
@@ -213,7 +216,7 @@ fn real_time_restore_to_before_a_removal_stops_every_sequence() {
             assert_eq!(output.status.code(), Some(1), "{first:?}: {output:?}");
         }
         env.fails(1, "has not been recovered", &["alloc", "orders"]);
-        env.ok(&["recover", "--execute", "--without-keys"]);
+        env.ok(&["recover", "--execute", "--key-margin=100", "--without-keys"]);
         assert!(ids(env.ok(&["alloc", "orders"]).as_bytes())[0] > 6, "{first:?}");
     }
 }

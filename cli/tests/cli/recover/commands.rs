@@ -110,7 +110,7 @@ fn missing_directory_is_never_healthy() {
         env.fails(1, "typo: it does not exist", &words(command));
     }
     assert!(env.run(&["alloc", "tickets:acme"]).contains("holds no evidence"));
-    env.ok(&["recover"]);
+    env.ok(&["recover", "--complete"]);
 }
 
 #[test]
@@ -120,13 +120,12 @@ fn options_without_effect_are_reported() {
     for (command, expected) in [
         ("recover orders --margin 5000", "pass --incomplete"),
         ("recover tickets --margin 5000", "pass --incomplete"),
-        ("recover orders --all-keys", "--all-keys was not used"),
-        ("recover orders --revive", "--revive was not used"),
-        ("recover orders --increment 1", "the definition was not used"),
+        ("recover orders --revive --complete", "--revive was not used"),
+        ("recover orders --increment 1 --complete", "the definition was not used"),
     ] {
         let output = env.run(&words(command));
         assert!(output.contains(expected), "{command}: {output}");
     }
-    env.ok(&words("recover tickets --margin 5000 --all-keys --execute"));
+    env.ok(&words("recover tickets --margin 5000 --incomplete --without-keys --execute"));
     assert_eq!(env.ok(&["alloc", "tickets:acme"]), "5002\n");
 }

@@ -65,7 +65,12 @@ fn live_incomplete_evidence_is_completed_from_the_configured_columns() {
     let report = env.run(&RECOVER);
     assert_eq!(report.matches("note: scanned").count(), 3, "{report}");
     assert_eq!(shop.next("orders"), 6_000_000_001);
-    assert_eq!(shop.next("tickets:acme"), 401);
+
+    // The table may have been restored too, so it does not show where the keys are.
+    assert_contains!(report, "exit 1", "--key-margin");
+    env.fails(1, "has stopped", &["alloc", "tickets:acme"]);
+    env.ok(&[&RECOVER[..], &["--key-margin=50", "--without-keys"]].concat());
+    assert_eq!((shop.next("tickets:acme"), shop.next("orders")), (351, 6_000_000_002));
 }
 
 #[test]
@@ -176,8 +181,12 @@ fn live_continuing_a_table_with_keys_needs_an_answer_only_once_they_are_in_use()
     assert_eq!(shop.next("tickets:acme"), 401);
 
     shop.execute("INSERT INTO $.data (id, n, tenant) VALUES (2, 900, 'acme')");
-    env.fails(1, "pass --complete --scan", &recover);
-    env.ok(&[&recover[..], &["--complete", "--scan"]].concat());
+    let report = env.run(&recover);
+    assert_contains!(report, "exit 1", "a table is ahead of its sequence", "--complete --scan");
+    assert!(!report.contains("has lost writes"), "{report}");
+    env.fails(1, "has stopped", &["alloc", "tickets:acme"]);
+    // The store has kept what the scan has found.
+    env.ok(&[&recover[..], &["--complete"]].concat());
     assert_eq!(shop.next("tickets:acme"), 901);
     assert_eq!(shop.next("refunds"), 1);
 }
@@ -229,4 +238,39 @@ fn live_starting_a_sequence_reads_only_its_table_until_another_shows_a_loss() {
 
     shop.execute("UPDATE $.counters SET value = 1 WHERE name = 'used' IF EXISTS");
     assert_contains!(plan(&[]), "used: would advance", "scanned shop.data.copy:tenant");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_an_empty_table_is_continued_like_the_others() {
+    let shop = Shop::new("orders = '$.data.id'\nteams = '$.teams.id'");
+    shop.execute("CREATE TABLE $.teams (id int PRIMARY KEY)");
+    shop.execute("INSERT INTO $.data (id) VALUES (900)");
+
+    let report = shop.env.ok(&["recover", "orders", "teams", "--execute", "--wait=0s"]);
+    assert_contains!(report, "orders: created", "teams: created");
+    assert_eq!((shop.next("orders"), shop.next("teams")), (1_000_901, 1_000_001));
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_a_failed_scan_of_a_new_table_is_the_only_blocker() {
+    let shop = Shop::new("orders = '$.data.typo'");
+    let plan = shop.env.run(&["recover", "orders"]);
+    assert_contains!(plan, "exit 1", "typo does not exist");
+    assert_eq!(plan.matches("blocker").count(), 1, "{plan}");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_a_strict_sequence_behind_its_table_stops_until_the_answer() {
+    let shop = Shop::new("invoices = '$.data.id'");
+    shop.env.ok(&["create", "invoices", "--strict"]);
+    assert_eq!(shop.next("invoices"), 1);
+    shop.execute("INSERT INTO $.data (id) VALUES (40)");
+
+    shop.env.fails(1, "a table is ahead", &["recover", "--execute", "--wait=0s"]);
+    shop.env.fails(1, "has stopped", &["alloc", "invoices"]);
+    shop.env.ok(&["recover", "--execute", "--complete", "--wait=0s"]);
+    assert_eq!(shop.next("invoices"), 42);
 }

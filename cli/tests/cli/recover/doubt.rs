@@ -35,7 +35,7 @@ fn loss_in_one_sequence_moves_all_of_them_once() {
         let env = with_lost_host("create refunds");
         env.ok(&on("a", command));
         let before = env.ok(&["list", "--json"]);
-        env.ok(&on("a", command));
+        env.fails(1, "another is needed only after a later loss", &on("a", command));
         assert_eq!(env.ok(&["list", "--json"]), before, "{command}");
         assert!(next(&env, "refunds") > 500, "{command}");
     }
@@ -62,7 +62,7 @@ fn consecutive_numbers_get_no_gap_without_an_answer() {
     let env = with_lost_host("create refunds --strict");
     let before = env.ok(&["list", "--json"]);
     let plan = env.run(&on("a", "recover"));
-    assert!(plan.contains("exit 0") && plan.contains("pass --incomplete"), "{plan}");
+    assert!(plan.contains("exit 1") && plan.contains("pass --incomplete"), "{plan}");
     assert_eq!(env.ok(&["list", "--json"]), before);
     env.fails(1, "no sequence was advanced", &on("a", "recover --execute"));
     assert_eq!(env.json(&["status", "refunds"])["value"], 0);
@@ -146,7 +146,7 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
     ]);
     env.write("partial.csv", "new,7\n");
     env.write("keys.csv", "acme,35\nnew,7\n");
-    env.fails(1, "pass the application's keys", &on("a", "recover --execute --incomplete"));
+    env.fails(1, "--key-margin", &on("a", "recover --execute --incomplete"));
     env.fails(1, "has stopped", &on("off", "alloc tickets:new"));
     // The other answer is no way around the blocker.
     for answer in ["--complete", "--margin 0"] {
@@ -156,10 +156,10 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
             &on("a", &format!("recover --execute {answer}")),
         );
     }
-    let command = "recover tickets --execute --incomplete --key-margin 20 --keys";
+    let command = "recover tickets --execute --incomplete --keys";
     env.fails(1, "the given keys lack 1", &on("a", &format!("{command} partial.csv")));
     env.ok(&on("a", &format!("{command} keys.csv")));
-    for (name, id) in [("orders", 1_000_000_002), ("tickets:acme", 56), ("tickets:new", 28)] {
+    for (name, id) in [("orders", 1_000_000_002), ("tickets:acme", 36), ("tickets:new", 8)] {
         assert_eq!(next(&env, name), id, "{name}");
     }
 }

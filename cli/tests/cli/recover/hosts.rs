@@ -51,10 +51,10 @@ fn keys_without_outside_evidence_stay_stopped_once_a_loss_is_known() {
     let env = restored(&[("off", "alloc tickets:acme --count 30"), ("a", "alloc orders")]);
     // The second run no longer finds `orders` behind.
     for command in ["recover --execute --incomplete", "recover --execute"] {
-        env.fails(1, "--without-keys", &on("a", command));
+        env.fails(1, "--key-margin", &on("a", command));
         env.fails(1, "has stopped", &on("off", "alloc tickets:acme"));
     }
-    env.ok(&on("a", "recover --without-keys --execute"));
+    env.ok(&on("a", "recover --key-margin 100 --without-keys --execute"));
     assert_eq!(env.ok(&on("off", "alloc tickets:acme")), "111\n");
 }
 
@@ -65,7 +65,10 @@ fn independent_store_that_lacks_a_key_is_not_complete_evidence() {
     let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
     for (key, may_be_incomplete) in [("tickets:new", true), ("tickets:acme", false)] {
         env.ok(&["alloc", key]);
-        assert_eq!(env.json(&["recover", "tickets"])["may_be_incomplete"], may_be_incomplete);
+        assert_eq!(
+            env.json(&["recover", "tickets", "--complete"])["may_be_incomplete"],
+            may_be_incomplete
+        );
     }
 }
 
@@ -86,4 +89,37 @@ fn import_gives_existing_keys_their_watermarks() {
     env.ok(&on("a", "import tickets keys.csv"));
     env.execute("DELETE FROM counters WHERE name = 'tickets:acme'; DELETE FROM watermarks");
     env.fails(1, "had reached 10", &on("a", "alloc tickets:acme"));
+}
+
+#[test]
+fn default_directory_notices_a_restored_file_but_not_a_new_one_or_a_copy() {
+    let env = TestEnv::embedded().with_default_directory();
+    env.ok(&["alloc", "orders", "--create"]);
+    env.copy("ids.db", "copy.db");
+    assert_eq!(env.ok(&["alloc", "orders"]), "2\n");
+    assert_eq!(env.ok(&["alloc", "orders", "--store=sqlite:copy.db"]), "2\n");
+
+    env.copy("ids.db", "backup.db");
+    assert_eq!(env.ok(&["alloc", "orders"]), "3\n");
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "has stopped", &["alloc", "orders"]);
+    env.ok(&["recover", "--complete", "--execute"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "5\n");
+
+    std::fs::remove_file(env.path("ids.db")).unwrap();
+    assert_eq!(env.ok(&["alloc", "orders", "--create"]), "1\n");
+}
+
+#[test]
+fn file_from_an_earlier_release_gets_an_id_and_needs_no_directory() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.execute("DELETE FROM lseq_meta WHERE key = 'file_id'");
+    assert_eq!(env.run(&["alloc", "orders"]), "1\n");
+
+    let env = env.with_default_directory();
+    assert_eq!(env.ok(&["alloc", "orders"]), "2\n");
+    env.copy("ids.db", "backup.db");
+    env.ok(&["alloc", "orders"]);
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "has stopped", &["alloc", "orders"]);
 }

@@ -361,7 +361,7 @@ fn repeated_recovery_closes_an_entry_that_was_closed_only_on_its_host() {
          WHERE scope = 'journal/margins'",
     );
     env.fails(1, "has not been recovered yet", &on("off", "alloc orders"));
-    env.ok(&on("a", "recover --execute"));
+    env.ok(&on("a", "recover --complete --execute"));
     env.ok(&on("off", "alloc orders"));
 }
 

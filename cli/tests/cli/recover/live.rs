@@ -23,9 +23,9 @@ fn live_recovery_uses_records_data_and_watermarks() {
     ];
     plain(&statements.map(|statement| statement.replace('$', &keyspace))).unwrap();
     let (fresh_host, column) = (live.new_env(), format!("orders={keyspace}.orders.id"));
-    for _ in 0..2 {
-        fresh_host.ok(&["recover", "--execute", "--margin=10", "--column", &column]);
-    }
+    let recover = ["recover", "--execute", "--margin=10", "--column", &column];
+    fresh_host.ok(&recover);
+    fresh_host.fails(1, "another is needed only after a later loss", &recover);
     for (name, next) in [("invoices", "61\n"), ("orders", "711\n"), ("refunds", "-121\n")] {
         assert_eq!(env.ok(&["alloc", name]), next);
     }

@@ -161,7 +161,7 @@ fn real_time_partly_copied_sequence_cannot_be_revived_or_backed_up() {
     target.execute_batch("DROP TRIGGER fail").unwrap();
     for store in ["ids.db", "new.db"] {
         for command in
-            ["recover tickets --revive --without-keys --execute", "backup ids.jsonl", "doctor"]
+            ["recover tickets --revive --complete --execute", "backup ids.jsonl", "doctor"]
         {
             env.fails(1, "is unfinished", &on("a", &format!("{command} --store sqlite:{store}")));
         }

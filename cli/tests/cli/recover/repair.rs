@@ -245,7 +245,7 @@ fn real_time_revival_outlasts_a_new_identity_and_a_loss_of_each_database() {
     env.copy("ids.db", "dropped.db");
     ok(&env, "recover tickets --revive --complete --execute");
     // This recovery gives the sequence another identity.
-    ok(&env, "recover tickets --incomplete --without-keys --execute");
+    ok(&env, "recover tickets --incomplete --key-margin 100 --without-keys --execute");
     std::fs::remove_file(env.path("independent.db")).unwrap();
     ok(&env, "init --protection independent");
     super::journal::restore_from(&env, "dropped.db", "ids.db");

@@ -5,21 +5,24 @@ use std::process::{Command, Stdio};
 
 use test_support::assert_contains;
 
+use super::hosts::restored;
 use super::rolled_back;
 use crate::env::{LSEQ, TestEnv, finish};
 
 #[test]
-fn only_complete_evidence_rules_out_a_restore() {
-    const WARNING: &str = "cannot rule out a restore";
+fn recovery_that_cannot_rule_out_a_restore_needs_an_answer() {
+    for command in
+        [&["recover"][..], &["recover", "--execute"], &["recover", "orders", "--execute"]]
+    {
+        let env = restored(&[("lost", "alloc orders")]);
+        env.fails(1, "a restore can erase all evidence of itself", command);
+        env.ok(&["recover", "--complete"]);
+    }
 
     let env = TestEnv::with_sequence(&["orders"]);
-    assert_contains!(env.run(&["recover", "--no-scan"]), WARNING);
-    assert_eq!(env.json(&["recover", "--execute"])["action"], "keep");
-    assert!(!env.run(&["recover", "--complete"]).contains(WARNING));
-
     let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
     env.ok(&["init", "--protection=independent"]);
-    assert!(!env.run(&["recover"]).contains(WARNING));
+    assert_eq!(env.json(&["recover", "--execute"])["action"], "keep");
 }
 
 #[test]

@@ -243,7 +243,7 @@ fn real_time_keys_that_are_older_than_the_watermark_store_need_no_operator() {
 fn unfinished_recovery_of_an_operator_is_not_cut_short() {
     let env = deployment();
     env.ok(&["alloc", "tickets", "--key=acme", "--create"]);
-    env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
+    env.fails(1, "--key-margin", &["recover", "--execute", "--incomplete"]);
     let server = Served::start(&env, &[]);
     wait_for_stop(&server, "tickets:acme");
     server.wait_for_log("it awaits an operator's recovery", 1);
