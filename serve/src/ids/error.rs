@@ -4,7 +4,7 @@ use std::error::Error as _;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::store::StoreError;
-use lamport_seq::{Error, SequenceName};
+use lamport_seq::{Definition, Error, SequenceName};
 
 /// A failed allocation or lookup. No ID was issued.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -25,9 +25,9 @@ pub(crate) enum AllocError {
     NameTaken { name: SequenceName, sequence: SequenceName },
     #[error("`{name}` is a key of `{parent}` and cannot also be a view; rename the view")]
     ViewIsKey { name: SequenceName, parent: SequenceName },
-    /// A lookup found no row for a key, which will count up from `initial`.
+    /// A lookup found no row for a key, whose first ID will be the start of `definition`.
     #[error("key `{key}` of `{sequence}` has not been used")]
-    UnusedKey { sequence: SequenceName, key: String, initial: i64 },
+    UnusedKey { sequence: SequenceName, key: String, definition: Definition },
     #[error("the server is shutting down and allocated nothing; reconnect and retry")]
     ShuttingDown,
     #[error("too many clients are listing sequences; retry, or filter by name")]

@@ -10,7 +10,6 @@ use lamport_seq::__private::boxed;
 use lamport_seq::{Error, Key, PerKeySequence, Sequence, SequenceInfo, SequenceName, StopCause};
 use tokio::sync::SemaphorePermit;
 
-use super::generator::initial_value;
 use super::{AllocError, ErrorKind, Ids};
 
 /// More than the requests in progress, so that only shutdown exhausts the permits.
@@ -44,7 +43,7 @@ impl Ids {
         found?.ok_or_else(|| AllocError::UnusedKey {
             sequence: parent.name().clone(),
             key: key.to_owned(),
-            initial: initial_value(&parent.definition()),
+            definition: parent.definition(),
         })
     }
 

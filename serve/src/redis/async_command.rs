@@ -1,7 +1,7 @@
 //! Commands that may wait for the store.
 
 use lamport_seq::__private::boxed;
-use lamport_seq::Error;
+use lamport_seq::{Definition, Error, SequenceInfo};
 
 use super::error::RedisError;
 use super::reply::{self, Version};
@@ -23,8 +23,8 @@ pub(super) enum AsyncCommand<'a> {
     Allocate { name: &'a [u8], count: u64 },
     /// Reads the state of sequences without allocating an ID.
     Lookup { kind: LookupKind, names: Arguments<'a> },
-    /// SETNX (which replies 0) or SET NX (nil). Neither changes an existing sequence, and a missing
-    /// sequence is an error (S6).
+    /// SETNX (which replies 0) or SET NX (nil). Neither changes a sequence. A missing sequence is
+    /// an error (S6), and so is a value that the sequence has not reached.
     SetIfAbsent { name: &'a [u8], value: &'a [u8], integer_reply: bool },
 }
 
@@ -86,20 +86,47 @@ async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64
     Ok(ids.range(&sequence, count).await?.last())
 }
 
-/// Checks that a set-if-absent can be ignored. An unused key must start from `value` anyway, or it
+/// Checks that a set-if-absent can be ignored. The sequence must have passed `value` already, or it
 /// would issue numbers that the client meant to skip.
 async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), RedisError> {
-    match ids.check_exists(text(name)?).await {
-        Err(AllocError::UnusedKey { initial, .. }) if value == initial.to_string().as_bytes() => {
-            Ok(())
-        }
-        Err(AllocError::UnusedKey { initial, .. }) => Err(RedisError::new(format!(
-            "cannot set an unused key to any value but {initial}; nothing was changed; hint: use \
-             `lseq advance` to skip its first IDs"
+    let name = text(name)?;
+    let value = str::from_utf8(value).ok().and_then(|value| value.parse().ok());
+    let value = value.ok_or_else(|| RedisError::new("value is not an integer or out of range"))?;
+
+    match has_passed(ids, name, value).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(RedisError::new(format!(
+            "cannot set a sequence to {value}, which it has not reached; nothing was changed; \
+             hint: use `lseq advance` to skip the IDs up to that value"
         ))),
         Err(error) => Err(ids.explain(error, Naming::OneName).await.into()),
-        Ok(()) => Ok(()),
     }
+}
+
+/// Returns whether every ID that is not reserved yet comes after `value`.
+async fn has_passed(ids: &Ids, name: &str, value: i64) -> Result<bool, AllocError> {
+    // Frameworks send 0 before every increment, so that must not read the store.
+    if ids.get_open(name).is_some_and(|open| is_before_start(&open.definition(), value)) {
+        return ids.check_exists(name).await.map(|()| true);
+    }
+
+    match ids.describe(name, None).await.map(|description| description.info) {
+        Ok(SequenceInfo { definition, timestamp, .. }) => {
+            let is_ahead = is_before(&definition, timestamp.value, value);
+            Ok(!is_ahead || is_before_start(&definition, value))
+        }
+        Err(AllocError::UnusedKey { definition, .. }) => Ok(is_before_start(&definition, value)),
+        Err(error) => Err(error),
+    }
+}
+
+fn is_before_start(definition: &Definition, value: i64) -> bool {
+    is_before(definition, value, definition.start_value())
+}
+
+/// Returns whether `value` comes before `id` in the direction of the sequence.
+fn is_before(definition: &Definition, value: i64, id: i64) -> bool {
+    if definition.increment_by() > 0 { value < id } else { value > id }
 }
 
 impl LookupKind {

@@ -141,10 +141,11 @@ async fn redis_commands_treat_an_unused_key_as_absent() {
         ("EXEC", "*2\r\n:6\r\n:1\r\n"),
         ("MGET tickets:a tickets:c other:a", "*3\r\n$1\r\n6\r\n$-1\r\n$-1\r\n"),
         ("EXISTS tickets:a tickets:b tickets:c", ":2\r\n"),
-        ("SETNX tickets:a 500", ":0\r\n"),
+        ("SETNX tickets:a 6", ":0\r\n"),
     ] {
         f.redis.exchange(request, reply).await;
     }
+    f.redis.expect_error("SETNX tickets:a 7", "lseq advance").await;
 }
 
 #[tokio::test]

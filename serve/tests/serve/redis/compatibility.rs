@@ -1,6 +1,7 @@
 //! Scenarios from bug reports against similar servers.
 
-use lamport_seq::Definition;
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, Definition, StoreHandle};
 use lamport_seq_serve::Options;
 use test_support::faulty::FaultyStore;
 
@@ -150,6 +151,33 @@ async fn set_if_absent_never_changes_or_creates_a_sequence() {
     for rest in ["NX", "0 XX", "0 NX XX", "0 NX GET", "0 EX NX", "0 EX 5", "0 NX EX"] {
         client.expect_error(&format!("SET orders {rest}"), "cannot set a sequence").await;
     }
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn set_if_absent_rejects_a_value_that_the_sequence_has_not_reached() {
+    let store = StoreHandle::new(MemoryStore::new());
+    let running = TestServer::with_store(store.clone(), Options::default()).await;
+    let catalog = Catalog::new(&store);
+    for (name, start, increment) in [("tens", 1001, 10), ("down", -1, -1)] {
+        let definition = Definition::builder().start_value(start).increment_by(increment);
+        catalog.create(name, definition.build().unwrap()).await.unwrap();
+    }
+
+    let mut client = Client::new(&running).await;
+    for request in ["SETNX orders 1", "SET orders 5000 NX", "SETNX tens 1001", "SETNX down -1"] {
+        client.expect_error(request, "nothing was changed; hint: use `lseq advance`").await;
+    }
+    client.expect_error("SETNX orders 5e3", "not an integer").await;
+    for request in ["SETNX tens 0", "SETNX tens 1000", "SETNX down 0"] {
+        client.exchange(request, ":0\r\n").await;
+    }
+
+    // An application may send the largest ID of its table at every start.
+    client.exchange("INCR orders", ":1\r\n").await;
+    client.exchange("SETNX orders 1", ":0\r\n").await;
+    client.expect_error("SETNX orders 5000", "has not reached").await;
+    client.exchange("INCR orders", ":2\r\n").await;
     running.stop().await;
 }
 
