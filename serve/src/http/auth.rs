@@ -42,10 +42,10 @@ impl Login {
 
         // A malformed header counts as an empty password.
         let candidate = credentials(header.as_bytes()).unwrap_or_default();
-        if previous.as_ref().is_some_and(|previous| previous.matches(&candidate)) {
+        if previous.as_ref().is_some_and(|previous| previous.matches_trimmed(&candidate)) {
             return Ok(());
         }
-        if !current.matches(&candidate) {
+        if !current.matches_trimmed(&candidate) {
             context.count_auth_failure();
             return Err(HttpError::unauthorized("wrong password"));
         }

@@ -33,6 +33,24 @@ async fn accepts_bearer_and_basic_credentials() {
 }
 
 #[tokio::test]
+async fn password_with_surrounding_spaces_works_in_a_header() {
+    let options = Options { password: Some(" se cret ".to_owned()), ..Options::default() };
+    let running = TestServer::start(options).await;
+    for (credentials, status) in [
+        ("Bearer  se cret ", 200),
+        ("Bearer se cret", 200),
+        ("Basic OiBzZSBjcmV0IA==", 200),
+        ("Bearer secret", 401),
+        ("Bearer ", 401),
+    ] {
+        let header = format!("Authorization: {credentials}\r\n");
+        let response = fetch(running.http, "GET /v1/sequences", &header).await;
+        assert_eq!(response.status, status, "{credentials}");
+    }
+    running.stop().await;
+}
+
+#[tokio::test]
 async fn probes_are_public_but_sequences_are_not() {
     let running = with_password().await;
     for path in ["/healthz", "/readyz"] {
