@@ -23,7 +23,7 @@ const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
-    pub(crate) require_tls: bool,
+    no_tls: bool,
     pub(crate) public_metrics: bool,
     pub(crate) idle_timeout: Option<Duration>,
     pub(crate) http_idle_timeout: Duration,
@@ -42,7 +42,7 @@ impl Config {
         Self {
             options,
             password_file: None,
-            require_tls: false,
+            no_tls: false,
             public_metrics: false,
             idle_timeout: None,
             http_idle_timeout: Duration::from_secs(60),
@@ -62,10 +62,9 @@ impl Config {
         self
     }
 
-    /// Rejects PostgreSQL clients that do not use TLS, and fails to start without [`Options::tls`].
-    /// Redis and HTTP always require TLS when it is enabled.
-    pub fn require_tls(mut self, required: bool) -> Self {
-        self.require_tls = required;
+    /// Allows a password on a non-loopback address without [`Options::tls`].
+    pub fn no_tls(mut self, allowed: bool) -> Self {
+        self.no_tls = allowed;
         self
     }
 
@@ -150,9 +149,12 @@ impl Config {
         options.no_password |= self.password_file.is_some();
         options.check()?;
 
-        if self.require_tls && options.tls.is_none() {
-            return Err(invalid("TLS is required, but no certificate is configured"));
+        let has_password = options.password.is_some() || self.password_file.is_some();
+        let must_use_loopback = has_password && options.tls.is_none() && !self.no_tls;
+        if must_use_loopback && let Some(address) = options.remote_address() {
+            return Err(Error::NoTls(address));
         }
+
         if self.client_memory < MIB {
             return Err(invalid("the client memory limit is below the minimum of 1 MiB"));
         }
@@ -188,5 +190,40 @@ impl Config {
             )));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::TlsFiles;
+
+    #[test]
+    fn password_beyond_loopback_requires_tls_or_an_opt_out() {
+        let on_each_protocol = |address: &str| {
+            let address = address.parse().ok();
+            let base = Options { password: Some("secret".to_owned()), ..Options::default() };
+            [
+                Options { redis: address, ..base.clone() },
+                Options { postgres: address, ..base.clone() },
+                Options { http: address, ..base },
+            ]
+        };
+        for options in on_each_protocol("127.0.0.1:0") {
+            Config::new(options).check().unwrap();
+        }
+
+        for options in on_each_protocol("0.0.0.0:0") {
+            let without_password = Options { password: None, no_password: true, ..options.clone() };
+            let from_file = Config::new(without_password.clone()).password_file("password");
+            for config in [Config::new(options.clone()), from_file] {
+                assert!(matches!(config.check(), Err(Error::NoTls(_))), "{config:?}");
+                config.no_tls(true).check().unwrap();
+            }
+
+            let tls = Some(TlsFiles { certificate: "cert.pem".into(), key: "key.pem".into() });
+            Config::new(Options { tls, ..options }).check().unwrap();
+            Config::new(without_password).check().unwrap();
+        }
     }
 }

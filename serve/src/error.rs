@@ -14,6 +14,10 @@ pub enum Error {
     /// A non-loopback address has no password, and authentication was not explicitly disabled.
     #[error("{0} is not a loopback address, and no password is set")]
     NoPassword(SocketAddr),
+    /// A non-loopback address has a password but no certificate, and TLS was not explicitly
+    /// disabled.
+    #[error("{0} is not a loopback address, and no TLS certificate is set to protect the password")]
+    NoTls(SocketAddr),
     /// Binding a listening socket failed.
     #[error("cannot listen on {address}")]
     Listen {

@@ -33,7 +33,7 @@ pub struct Options {
     pub password: Option<String>,
     /// Allows listening on a non-loopback address without a password.
     pub no_password: bool,
-    /// Enables TLS, which is then mandatory for Redis and HTTP and optional for PostgreSQL.
+    /// Enables TLS, which is then mandatory for all clients.
     pub tls: Option<TlsFiles>,
     /// The sequences to serve. The default, an empty list, serves all.
     pub only: Vec<SequenceName>,
@@ -146,21 +146,17 @@ impl Options {
     ///
     /// Returns an error that names the first invalid option and its allowed range.
     pub fn check(&self) -> Result<(), Error> {
-        let addresses = [self.redis, self.postgres, self.http];
-        let mut addresses = addresses.iter().flatten().peekable();
-        if addresses.peek().is_none() {
+        if self.addresses().next().is_none() {
             return Err(invalid("no address to listen on"));
         }
 
         // A server without a password must not be reachable from other hosts, unless the operator
         // has allowed that with `no_password`.
         let must_use_loopback = self.password.is_none() && !self.no_password;
-        if must_use_loopback
-            && let Some(address) = addresses.find(|address| !address.ip().is_loopback())
-        {
-            return Err(Error::NoPassword(*address));
+        if must_use_loopback && let Some(address) = self.remote_address() {
+            return Err(Error::NoPassword(address));
         }
-        if self.password.as_ref().is_some_and(String::is_empty) {
+        if self.password.as_ref().is_some_and(|password| password.trim_ascii().is_empty()) {
             return Err(invalid("the password is empty"));
         }
 
@@ -178,6 +174,15 @@ impl Options {
         }
 
         self.views.iter().try_for_each(|view| self.check_view(view))
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        [self.redis, self.postgres, self.http].into_iter().flatten()
+    }
+
+    /// Returns the first address that other hosts may be able to reach.
+    pub(crate) fn remote_address(&self) -> Option<SocketAddr> {
+        self.addresses().find(|address| !address.ip().is_loopback())
     }
 
     fn check_view(&self, view: &View) -> Result<(), Error> {
@@ -227,8 +232,10 @@ mod tests {
         assert!(problem(&at("0.0.0.0:0")).contains("no password is set"));
         Options { no_password: true, ..at("0.0.0.0:0") }.check().unwrap();
         Options { password: Some("x".to_owned()), ..at("0.0.0.0:0") }.check().unwrap();
-        let empty = Options { password: Some(String::new()), ..at("127.0.0.1:0") };
-        assert_eq!(problem(&empty), "the password is empty");
+        for blank in ["", " "] {
+            let empty = Options { password: Some(blank.to_owned()), ..at("127.0.0.1:0") };
+            assert_eq!(problem(&empty), "the password is empty");
+        }
         assert!(problem(&Options::default()).contains("no address"));
     }
 

@@ -18,9 +18,14 @@ use crate::error::Error;
 use crate::net::Stream;
 use crate::options::TlsFiles;
 
-/// A TLS acceptor for one certificate chain.
+/// The name of the PostgreSQL protocol in ALPN. With direct TLS, libpq requires the server to
+/// select it.
+const POSTGRES_PROTOCOL: &[u8] = b"postgresql";
+
+/// The TLS acceptors for one certificate chain.
 pub(crate) struct Tls {
     acceptor: TlsAcceptor,
+    postgres_acceptor: TlsAcceptor,
     pub(super) chain: Vec<CertificateDer<'static>>,
 }
 
@@ -43,7 +48,14 @@ impl Tls {
             .with_safe_default_protocol_versions()
             .and_then(|config| config.with_no_client_auth().with_single_cert(chain.clone(), secret))
             .map_err(|error| problem(key, error.to_string()))?;
-        Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), chain })
+
+        let mut postgres = config.clone();
+        postgres.alpn_protocols = vec![POSTGRES_PROTOCOL.to_vec()];
+        Ok(Self {
+            acceptor: Arc::new(config).into(),
+            postgres_acceptor: Arc::new(postgres).into(),
+            chain,
+        })
     }
 
     /// Returns the time at which the leaf certificate expires.
@@ -65,5 +77,10 @@ impl Tls {
     /// Performs the server side of the handshake.
     pub(crate) async fn accept(&self, stream: Stream) -> io::Result<Stream> {
         Ok(Box::new(self.acceptor.accept(stream).await?))
+    }
+
+    /// Like [`accept`](Self::accept), but selects PostgreSQL if the client offers protocols.
+    pub(crate) async fn accept_postgres(&self, stream: Stream) -> io::Result<Stream> {
+        Ok(Box::new(self.postgres_acceptor.accept(stream).await?))
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use lamport_seq::__private::boxed;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::cancel::{Key, Keys};
 use super::error::{PgError, RequestError};
@@ -19,6 +20,8 @@ use crate::shared::Shared;
 const CANCEL: u32 = 80_877_102;
 const TLS: u32 = 80_877_103;
 const KERBEROS: u32 = 80_877_104;
+/// The first byte of a TLS handshake. No startup packet is long enough to begin with it.
+const TLS_HANDSHAKE: u8 = 0x16;
 /// The supported major protocol version.
 const MAJOR: u32 = 3;
 /// User and database names are truncated to this many characters, since results can repeat them.
@@ -50,11 +53,14 @@ pub(crate) struct Startup {
 pub(crate) async fn open(
     stream: Stream,
     context: &Arc<Context>,
-    mut tls: Option<Arc<Tls>>,
+    tls: Option<Arc<Tls>>,
     keys: &Keys,
 ) -> Result<Option<(Wire, Startup)>, RequestError> {
+    let (stream, mut is_encrypted) = match &tls {
+        Some(tls) => accept_direct_tls(stream, tls).await?,
+        None => (stream, false),
+    };
     let mut wire = Wire::new(stream, context.clone());
-    let mut is_encrypted = false;
 
     loop {
         let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
@@ -68,10 +74,8 @@ pub(crate) async fn open(
                 keys.cancel(u32::from_be_bytes(process), u32::from_be_bytes(secret));
                 return Ok(None);
             }
-            (TLS, Some(acceptor)) => {
+            (TLS, Some(acceptor)) if !is_encrypted => {
                 wire = start_tls(wire, acceptor, context).await?;
-                // Decline a second TLS request.
-                tls = None;
                 is_encrypted = true;
             }
             (TLS | KERBEROS, _) => {
@@ -95,6 +99,17 @@ pub(crate) async fn open(
     }
 }
 
+/// Performs the handshake if the client begins with one, as with `sslnegotiation=direct`. Returns
+/// the connection and whether it is encrypted.
+async fn accept_direct_tls(stream: Stream, tls: &Tls) -> io::Result<(Stream, bool)> {
+    // Larger reads bypass a buffer of one byte.
+    let mut stream = BufReader::with_capacity(1, stream);
+    if stream.fill_buf().await? != [TLS_HANDSHAKE] {
+        return Ok((Box::new(stream), false));
+    }
+    Ok((tls.accept_postgres(Box::new(stream)).await?, true))
+}
+
 /// Accepts a client's request for TLS, and returns the encrypted connection.
 async fn start_tls(mut wire: Wire, tls: &Tls, context: &Arc<Context>) -> io::Result<Wire> {
     wire.output.push(b'S');
@@ -104,7 +119,7 @@ async fn start_tls(mut wire: Wire, tls: &Tls, context: &Arc<Context>) -> io::Res
     let Some(stream) = wire.into_stream() else {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "data before TLS handshake"));
     };
-    Ok(Wire::new(tls.accept(stream).await?, context.clone()))
+    Ok(Wire::new(tls.accept_postgres(stream).await?, context.clone()))
 }
 
 /// Reads the body of a startup packet. Returns `None` if the client disconnected.
@@ -157,7 +172,7 @@ pub(crate) async fn log_in(
     shared: &Shared,
     key: &Key,
 ) -> Result<(), RequestError> {
-    if shared.config.require_tls && !startup.is_encrypted {
+    if shared.config.options.tls.is_some() && !startup.is_encrypted {
         let error = PgError::new("28000", "this server requires TLS");
         return Err(error.hint("connect with sslmode=verify-full or sslmode=require").into());
     }

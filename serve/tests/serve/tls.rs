@@ -29,11 +29,20 @@ pub(crate) async fn begin(stream: TcpStream) -> TlsStream<TcpStream> {
 }
 
 pub(crate) async fn handshake(stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
+    handshake_offering(stream, Vec::new()).await
+}
+
+/// Performs a handshake that offers `protocols` through ALPN.
+pub(crate) async fn handshake_offering(
+    stream: TcpStream,
+    protocols: Vec<Vec<u8>>,
+) -> std::io::Result<TlsStream<TcpStream>> {
     let mut trusted = RootCertStore::empty();
     trusted.add(CertificateDer::from_pem_file(files().certificate).unwrap()).unwrap();
     let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions();
-    let config = config.unwrap().with_root_certificates(trusted).with_no_client_auth();
+    let mut config = config.unwrap().with_root_certificates(trusted).with_no_client_auth();
+    config.alpn_protocols = protocols;
     let connector = TlsConnector::from(Arc::new(config));
     connector.connect("localhost".try_into().unwrap(), stream).await
 }

@@ -40,6 +40,8 @@ The same options can be set in the --config file:
   [serve]
   redis = \"0.0.0.0:7379\"
   password_file = \"/run/secrets/serve\"      or password = \"...\"
+  tls_cert = \"/etc/lseq/cert.pem\"           or no_tls = true
+  tls_key = \"/etc/lseq/key.pem\"
   only = [\"orders\", \"invoices\"]
 
 With --json: {\"protocol\":..,\"address\":..} for each protocol, as soon as clients can connect.")]
@@ -65,16 +67,15 @@ pub(crate) struct Args {
     /// Serve /metrics without the password; metrics reveal sequence names and rates
     #[arg(long, hide_short_help = true)]
     public_metrics: bool,
-    /// Enable TLS with the certificate chain in this PEM file
+    /// Require TLS, with the certificate chain in this PEM file
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
     /// PEM file with the certificate's private key
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
-    /// Reject PostgreSQL clients that do not use TLS; with a certificate, Redis and HTTP always
-    /// require it
-    #[arg(long)]
-    require_tls: bool,
+    /// Accept the password without TLS, even on non-loopback addresses
+    #[arg(long, conflicts_with_all = ["tls_cert", "tls_key"])]
+    no_tls: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME")]
     only: Vec<SequenceName>,
@@ -178,6 +179,7 @@ impl Args {
             "public_metrics" => self.public_metrics = boolean()?,
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
+            "no_tls" => self.no_tls = boolean()?,
             // Debian keeps a configuration file that was edited, so this key needs its upgrade step.
             "auto_recover" => {
                 let init = Suggestion::Init;
@@ -189,7 +191,6 @@ impl Args {
             "ids_per_call" => self.ids_per_call = Some(count(value)?),
             "connections" => self.connections = Some(count(value)?),
             "threads" => self.threads = Some(count(value)?),
-            "require_tls" => self.require_tls = boolean()?,
             "idle_timeout" => self.idle_timeout = Some(duration::of_any_length(value)?),
             "http_idle_timeout" => self.http_idle_timeout = Some(duration::of_any_length(value)?),
             "client_memory" => self.client_memory = Some(count(value)?),
@@ -225,7 +226,7 @@ impl Args {
             http,
             password,
             no_password: self.no_password || file.no_password,
-            tls: self.tls().or(file.tls()),
+            tls: if self.no_tls { None } else { self.tls().or(file.tls()) },
             only: flags_or_file(&self.only, &file.only).to_vec(),
             views: flags_or_file(&self.view, &file.view).to_vec(),
             ids_per_call: self.ids_per_call.or(file.ids_per_call).unwrap_or(defaults.ids_per_call),
@@ -249,7 +250,7 @@ impl Args {
             .install_recorder(true)
             .public_metrics(self.public_metrics || file.public_metrics)
             .accept_findings(file.accepted_findings.clone())
-            .require_tls(self.require_tls || file.require_tls);
+            .no_tls(self.no_tls || file.no_tls);
 
         // The server rereads the password file to pick up changes. A pipe can be read only once, so
         // its password, which is already in `options`, stays fixed.

@@ -11,7 +11,7 @@ use std::{fs, io};
 use lamport_seq::__private::admin::Creation;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StopCause};
-use lamport_seq_serve::{Options, Server, View};
+use lamport_seq_serve::{Server, View};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::sync::oneshot;
 
@@ -47,12 +47,6 @@ impl Args {
 
         let to_create = self.created(&file);
         check_names(to_create, &options.views).map_err(to_failure)?;
-        if exposes_password(&options) {
-            context.printer.warning(
-                "remote Redis and HTTP clients will send the password in plaintext; enable TLS \
-                 with --tls-cert and --tls-key",
-            );
-        }
 
         // Unlike other commands, the server logs at info level by default.
         let defaults = logging::directives(context.verbose.max(1));
@@ -160,14 +154,6 @@ fn accept_existing(error: Error) -> Result<(), Error> {
     }
 }
 
-/// Returns whether the password would cross a network in plaintext. PostgreSQL clients use SCRAM,
-/// which never sends the password.
-fn exposes_password(options: &Options) -> bool {
-    let mut addresses = [options.redis, options.http].into_iter().flatten();
-    let is_plain = options.password.is_some() && options.tls.is_none();
-    is_plain && addresses.any(|address| !address.ip().is_loopback())
-}
-
 /// Rejects creating a sequence with the name of a view, which would make the next start fail.
 fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_seq_serve::Error> {
     match views.iter().find(|view| created.contains(&view.name)) {
@@ -223,6 +209,10 @@ fn to_failure(error: lamport_seq_serve::Error) -> Failure {
         Cause::NoPassword(_) => Failure::usage(message).hint(
             "set one with --password-file FILE, or disable authentication with --no-password",
         ),
+        Cause::NoTls(_) => Failure::usage(message).hint(
+            "set one with --tls-cert FILE and --tls-key FILE, or pass --no-tls if you trust the \
+             network",
+        ),
         Cause::Listen { address, source } => {
             let hint = match source.kind() {
                 io::ErrorKind::AddrInUse => {
@@ -242,24 +232,5 @@ fn to_failure(error: lamport_seq_serve::Error) -> Failure {
         Cause::Tls { .. } => Failure::usage(message)
             .hint("--tls-cert and --tls-key must be a matching pair of PEM files"),
         _ => Failure::usage(message).hint("see `lseq serve --help` for the accepted values"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_remote_plaintext_protocols_expose_the_password() {
-        let redis = |address: &str, password: Option<&str>| Options {
-            redis: address.parse().ok(),
-            password: password.map(str::to_owned),
-            ..Options::default()
-        };
-        assert!(exposes_password(&redis("0.0.0.0:7379", Some("secret"))));
-        assert!(!exposes_password(&redis("0.0.0.0:7379", None)));
-        assert!(!exposes_password(&redis("127.0.0.1:7379", Some("secret"))));
-        let proven = Options { postgres: "0.0.0.0:7432".parse().ok(), ..redis("", Some("secret")) };
-        assert!(!exposes_password(&proven));
     }
 }

@@ -90,7 +90,6 @@ fn invalid_limits_are_usage_errors() {
         ("--block-size=9999999999", "maximum block size"),
         ("--block-size=v=5", "is a view"),
         ("--idle-timeout=0s", "idle timeout"),
-        ("--require-tls", "no certificate"),
     ] {
         env.fails(2, message, &["serve", "--redis=127.0.0.1:0", "--view=v=orders:5", option]);
     }

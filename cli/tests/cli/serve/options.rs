@@ -17,6 +17,13 @@ fn invalid_options_are_rejected_before_binding() {
 
     hint: set one with --password-file FILE, or disable authentication with --no-password
     ");
+    env.write("password", "secret");
+    assert_snapshot!(env.run(&["serve", "--http", "0.0.0.0:0", "--password-file", "password"]), @"
+    --- exit 2
+    error: 0.0.0.0:0 is not a loopback address, and no TLS certificate is set to protect the password
+
+    hint: set one with --tls-cert FILE and --tls-key FILE, or pass --no-tls if you trust the network
+    ");
     assert_snapshot!(env.run(&["serve", "--redis", "127.0.0.1:0", "--password-file", "absent"]), @"
     --- exit 2
     error: the password file absent cannot be read
@@ -114,7 +121,7 @@ fn serve_table_accepts_the_command_line_options() {
     // Failing on the password file shows that every key was parsed.
     assert_snapshot!(start(
         "redis = '127.0.0.1:0'\npostgres = '[::1]:0'\nhttp = 'localhost:0'\n\
-         password_file = 'absent'\nno_password = false\nonly = ['orders', 'invoices']\n\
+         password_file = 'absent'\nno_password = false\nno_tls = true\nonly = ['orders', 'invoices']\n\
          view = ['orders_seq=orders:50']\ncreate = 'orders'\nids_per_call = 100\n\
          connections = 10\nwait = '1s'\nlinger = '1s'\n"
     ), @"

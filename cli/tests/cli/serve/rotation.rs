@@ -53,7 +53,7 @@ fn secured_rotation_and_rolling_restart_fail_no_request() {
     ]);
     install_credentials(&env, "old");
     env.ok(&["init", "--rf", "3", "-q"]);
-    let options = "--tls-cert=cert.pem --tls-key=key.pem --require-tls --linger=1ms \
+    let options = "--tls-cert=cert.pem --tls-key=key.pem --linger=1ms \
                    --password-file=server-password --block-size=300..300 --history=serve.jsonl";
     let served = Served::start(&env, &options.split(' ').collect::<Vec<_>>());
     let client = |script: &str| shell(&env, &served.substitute_ports(script));

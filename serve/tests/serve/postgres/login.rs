@@ -64,8 +64,6 @@ async fn plaintext_before_the_tls_handshake_is_rejected() {
     let mut response = Vec::new();
     let _ = client.stream.read_to_end(&mut response).await;
     assert_eq!(response, b"S", "the startup message must be ignored");
-    // TLS is optional by default.
-    Client::connect(running.postgres).await;
     running.stop().await;
 }
 
@@ -119,13 +117,31 @@ async fn silent_client_times_out() {
 }
 
 #[tokio::test]
-async fn require_tls_rejects_plaintext_before_asking_for_the_password() {
+async fn certificate_rejects_plaintext_before_asking_for_the_password() {
     let options = Options { tls: Some(tls::files()), ..with_password() };
-    let running = TestServer::with_config(options, |config| config.require_tls(true)).await;
+    let running = TestServer::start(options).await;
     let mut plaintext = Client::open(running.postgres).await;
     plaintext.send(&[startup()]).await;
     assert_eq!(plaintext.next().await.unwrap(), "E 28000");
     assert_eq!(plaintext.next().await, None);
 
     assert_tls_is_accepted(&running).await;
+}
+
+#[tokio::test]
+async fn direct_tls_selects_the_postgresql_protocol() {
+    let running = TestServer::start(Options { tls: Some(tls::files()), ..with_password() }).await;
+    let offering = async |protocol: &str| {
+        let stream = Client::open(running.postgres).await.stream;
+        tls::handshake_offering(stream, vec![protocol.into()]).await
+    };
+
+    let mut client = offering("postgresql").await.unwrap();
+    assert_eq!(client.get_ref().1.alpn_protocol().unwrap(), b"postgresql");
+    client.write_all(&TLS_REQUEST).await.unwrap();
+    assert_eq!(client.read_u8().await.unwrap(), b'N', "the connection is already encrypted");
+    client.write_all(&startup()).await.unwrap();
+    assert_eq!(client.read_u8().await.unwrap(), b'R');
+
+    offering("http/1.1").await.unwrap_err();
 }
