@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use lamport_seq::__private::settings::{Config, password_variable};
-use lamport_seq::__private::text::{self, SqlUrl, credentials, has_password};
+use lamport_seq::__private::text::{self, SqlUrl, has_password};
 use lamport_seq_migrate::{Progress, Source, SourceOptions, connect_shards};
 
 use super::Context;
@@ -50,7 +50,7 @@ impl SourceArgs {
                     .hint(format!("pass --source or set LSEQ_SOURCE: {}", Source::URLS))
             })?);
         }
-        if urls.iter().any(|url| credentials(url).is_some()) {
+        if urls.iter().any(|url| has_password(url)) {
             let message = "the source URL contains a password, which would be visible in process \
                  lists and shell history";
             return Err(Failure::usage(message).hint(PASSWORD_HINT).into());

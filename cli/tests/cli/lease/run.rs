@@ -22,6 +22,19 @@ fn passes_the_exit_code_through() {
     assert_eq!(env.run(&run(&["--json"], &["echo", "a  b", "--json"])), "a  b --json\n");
 }
 
+#[test]
+fn command_does_not_inherit_our_passwords() {
+    let mut env = ready().with("LSEQ_PASSWORD_FILE", "file").with("PGPASSWORD", "for-the-command");
+    for role in ["", "SERVE_", "WATERMARK_", "SOURCE_", "TARGET_"] {
+        env = env.with(&format!("LSEQ_{role}PASSWORD"), "secret");
+    }
+    let output = env.ok(&run(&[], &["env"]));
+    let mut passwords: Vec<_> = output.lines().filter(|line| line.contains("PASSWORD")).collect();
+    passwords.retain(|line| line.starts_with("LSEQ_") || line.starts_with("PG"));
+    passwords.sort_unstable();
+    assert_eq!(passwords, ["LSEQ_PASSWORD_FILE=file", "PGPASSWORD=for-the-command"]);
+}
+
 /// Regression: two hosts without `LSEQ_STORE` in their crontabs each acquired a local lease.
 #[test]
 fn rejects_the_default_store() {

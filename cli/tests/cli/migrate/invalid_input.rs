@@ -50,8 +50,11 @@ fn invalid_source_is_rejected() {
 #[test]
 fn a_password_in_the_url_is_refused_and_not_shown() {
     let env = TestEnv::embedded();
-    for scheme in ["postgres", "postgresql", "mysql", "mariadb"] {
-        let url = format!("{scheme}://shop:5150515@127.0.0.1:1/shop");
+    let forms = |scheme| {
+        ["shop:5150515@127.0.0.1:1/shop", "shop@127.0.0.1:1/shop?password=5150515"]
+            .map(|rest| format!("{scheme}://{rest}"))
+    };
+    for url in ["postgres", "postgresql", "mysql", "mariadb"].into_iter().flat_map(forms) {
         for output in [
             env.run(&["migrate", "discover", "--source", &url]),
             TestEnv::embedded().with("LSEQ_SOURCE", &url).run(&["migrate", "discover"]),

@@ -12,7 +12,7 @@ mod ignored;
 pub(super) mod start;
 
 use std::env;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus};
@@ -65,14 +65,22 @@ pub(super) fn signals() -> Result<Signals, Failure> {
     Signals::new(&forwarded.chain([SIGCHLD]).collect::<Vec<_>>())
 }
 
-/// Returns a command that runs this executable. On Linux this works even if an upgrade has replaced
-/// the file.
+/// Returns a command that runs this executable without our passwords in its environment. On Linux
+/// this works even if an upgrade has replaced the file.
 fn lseq() -> io::Result<Command> {
     let program =
         if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { env::current_exe()? };
     let mut lseq = Command::new(program);
     lseq.arg0("lseq");
+    for (name, _) in env::vars_os().filter(|(name, _)| is_our_password(name)) {
+        lseq.env_remove(name);
+    }
     Ok(lseq)
+}
+
+/// Variables of other programs, such as `PGPASSWORD`, may be meant for the command.
+fn is_our_password(variable: &OsStr) -> bool {
+    variable.to_str().is_some_and(|name| name.starts_with("LSEQ_") && name.ends_with("_PASSWORD"))
 }
 
 /// Waits for a termination signal and returns it. Used while no job is running.
