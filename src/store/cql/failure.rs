@@ -166,12 +166,17 @@ pub(super) fn is_unavailable(error: &ExecutionError) -> bool {
 
 /// Returns whether the coordinator does not know the statement's keyspace or table.
 pub(super) fn is_table_unknown(error: &ExecutionError) -> bool {
-    use RequestAttemptError::DbError as Rejected;
-    let ExecutionError::LastAttemptError(Rejected(DbError::Invalid, reason)) = error else {
+    let ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, reason)) = error
+    else {
         return false;
     };
+    reports_unknown_table(error, reason)
+}
+
+fn reports_unknown_table(error: &DbError, reason: &str) -> bool {
     // The first wording is that of Cassandra 3.11 and ScyllaDB.
-    reason.contains("unconfigured table") || reason.contains("does not exist")
+    *error == DbError::Invalid
+        && (reason.contains("unconfigured table") || reason.contains("does not exist"))
 }
 
 /// Returns whether a read exceeded the server's `tombstone_failure_threshold`.
@@ -303,7 +308,7 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
              clients do not need it",
         ),
         DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
-        DbError::Invalid if reason.contains("unconfigured table") => Some(&MISSING_TABLE_HINT),
+        _ if reports_unknown_table(error, &reason) => Some(&MISSING_TABLE_HINT),
         _ => None,
     }
 }
@@ -544,11 +549,15 @@ mod tests {
 
     #[test]
     fn missing_table_needs_no_restore_with_an_independent_store() {
-        let hint = hint_for(&DbError::Invalid, "unconfigured table counters").unwrap();
-        assert!(
-            hint.contains("restores their sequences from a declared watermark store"),
-            "{hint}"
-        );
+        for reason in [
+            "unconfigured table counters",
+            "table counters does not exist",
+            "keyspace shop does not exist",
+        ] {
+            let hint = hint_for(&DbError::Invalid, reason).expect(reason);
+            assert!(hint.contains("restores their sequences from a declared watermark store"));
+        }
+        assert_eq!(hint_for(&DbError::Invalid, "Undefined column name value"), None);
     }
 
     #[test]

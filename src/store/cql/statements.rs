@@ -130,6 +130,7 @@ pub(super) enum Action {
     ListNotices,
 
     WriteTicket,
+    WriteTicketQuorum,
     ReadTickets,
 
     WriteRecord,
@@ -189,7 +190,9 @@ impl Action {
             }
             Self::ReadNotice | Self::ListNotices => "reading the notices",
             Self::WriteNotice => "writing a notice",
-            Self::WriteTicket | Self::ReadTickets => "using the waiting list",
+            Self::WriteTicket | Self::WriteTicketQuorum | Self::ReadTickets => {
+                "using the waiting list"
+            }
             Self::WriteRecord => "writing a record",
             Self::RecordsAscending | Self::RecordsDescending => "reading the records",
         }
@@ -239,6 +242,7 @@ impl Action {
             | Self::WriteNotice
             | Self::ListNotices
             | Self::WriteTicket
+            | Self::WriteTicketQuorum
             | Self::ReadTickets => Tables::NOTICES,
             Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => {
                 Tables::RESERVATIONS
@@ -401,7 +405,7 @@ impl Action {
                 format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
             }
 
-            Self::WriteTicket => {
+            Self::WriteTicket | Self::WriteTicketQuorum => {
                 format!("UPDATE {table} USING TTL 86400 SET id = ? WHERE kind = ? AND name = ?")
             }
 

@@ -3,6 +3,7 @@
 //! A row gets a new partition every hour. Tickets are never deleted, and their TTL ends long after
 //! that hour, so no read meets a tombstone.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use scylla::value::CqlValue;
@@ -12,7 +13,7 @@ use uuid::Uuid;
 use super::CqlStore;
 use super::executor::rows_of;
 use super::statements::Action;
-use crate::store::{StoreFuture, Ticket, WaitingList, refused};
+use crate::store::{StoreErrorKind, StoreFuture, Ticket, WaitingList, refused};
 use crate::values::SequenceName;
 
 const SECONDS_PER_PARTITION: u64 = 3600;
@@ -59,7 +60,18 @@ impl WaitingList for CqlStore {
             let id = Uuid::from_u64_pair(0, nanoseconds(ticket.expiry));
             let values =
                 [CqlValue::Uuid(id), CqlValue::Text(kind.clone()), CqlValue::Text(position)];
-            self.executor.send_unprepared(Action::WriteTicket, &kind, &values, deadline).await?;
+            let write = |action| self.executor.send_unprepared(action, &kind, &values, deadline);
+
+            let needs_quorum = &self.executor.tickets_need_quorum;
+            if !needs_quorum.load(Relaxed) {
+                match write(Action::WriteTicket).await {
+                    // A guardrail can forbid writes at `ONE`. Each server words that differently.
+                    Err(error) if error.kind() == StoreErrorKind::Refused => {}
+                    result => return result.map(drop),
+                }
+            }
+            write(Action::WriteTicketQuorum).await?;
+            needs_quorum.store(true, Relaxed);
             Ok(())
         })
     }

@@ -11,6 +11,7 @@ mod servers;
 use std::time::Duration;
 
 use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::store::{Ticket, WaitingList as _};
 use lamport_seq::recovery::Declaration;
 use lamport_seq::store::cql::Schema;
 use lamport_seq::store::cql::scylla::errors::DbError;
@@ -221,4 +222,30 @@ async fn unavailable_auth_is_an_outage_not_a_wrong_password() {
     let wrong = refusal("Provided username app and/or password are incorrect").await;
     assert!(matches!(wrong, Error::Refused { .. }), "{wrong:?}");
     assert!(wrong.hint().unwrap().contains("LSEQ_PASSWORD"), "{wrong:?}");
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn tickets_are_written_at_quorum_only_where_one_is_forbidden() {
+    use lamport_seq::store::cql::scylla::statement::Consistency::{One, Quorum};
+
+    const WRITE: &str = "UPDATE shop.notices USING TTL";
+    const GUARDRAIL: &str = "Guardrail write_consistency_levels violated: Provided values [ONE] \
+        are not allowed for write consistency levels (disallowed values are: [ANY, ONE])";
+
+    for (refusals, expected) in [(0, vec![One, One]), (1, vec![One, Quorum, Quorum])] {
+        let cluster = Cluster::<1>::with_tokens(1)
+            .each(|node| node.refuse_first(refusals, WRITE, DbError::Invalid, GUARDRAIL));
+        let running = cluster.start().await;
+        let store = running.connect().await.unwrap();
+
+        let name = "orders".parse().unwrap();
+        let ticket = Ticket { arrival: Duration::from_secs(1), expiry: Duration::from_secs(4) };
+        for _ in 0..2 {
+            store.write_ticket(&name, ticket, Instant::now() + TIMEOUT).await.unwrap();
+        }
+
+        let levels: Vec<_> = running.requests(WRITE).iter().map(|it| it.consistency).collect();
+        assert_eq!(levels, expected);
+    }
 }

@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 64] = [
+const ALL: [Action; 65] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -66,6 +66,7 @@ const ALL: [Action; 64] = [
     Action::WriteTicket,
     Action::ReadTickets,
     Action::ReadLeaseQuorum,
+    Action::WriteTicketQuorum,
 ];
 
 #[test]
@@ -111,6 +112,7 @@ fn s9_every_authoritative_write_is_conditional() {
                 | Action::RaiseWatermark
                 | Action::WriteNotice
                 | Action::WriteTicket
+                | Action::WriteTicketQuorum
         )
     };
     for action in ALL.into_iter().filter(is_authoritative) {
