@@ -41,6 +41,15 @@ impl<'a> SqlUrl<'a> {
     }
 }
 
+/// Returns whether `host` is `localhost` or a loopback address. Other names are not resolved,
+/// because they can lead elsewhere at the next connection.
+#[cfg(any(feature = "cassandra", feature = "mysql", feature = "postgres"))]
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+    host.eq_ignore_ascii_case("localhost")
+        || address.is_ok_and(|it| it.to_canonical().is_loopback())
+}
+
 /// Returns whether a URL or another connection string contains a password.
 pub fn has_password(text: &str) -> bool {
     credentials(text).is_some() || password_parameter(text).is_some()

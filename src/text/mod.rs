@@ -14,6 +14,8 @@ pub mod table;
 mod value;
 mod visible;
 
+#[cfg(any(feature = "cassandra", feature = "mysql", feature = "postgres"))]
+pub(crate) use self::connection_string::is_loopback;
 pub use self::connection_string::{SqlUrl, credentials, has_password, password_parameter};
 pub use self::duration::{InvalidDuration, duration};
 pub use self::encoding::{NotText, saved, saved_like};

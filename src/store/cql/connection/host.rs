@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::Ipv6Addr;
 
 use crate::error::{Error, invalid};
+use crate::text;
 
 /// The CQL port of Cassandra and ScyllaDB.
 pub(crate) const DEFAULT_PORT: u16 = 9042;
@@ -13,6 +14,12 @@ pub(crate) const DEFAULT_PORT: u16 = 9042;
 pub(crate) struct Host {
     pub(crate) name: String,
     pub(crate) port: u16,
+}
+
+impl Host {
+    pub(super) fn is_loopback(&self) -> bool {
+        text::is_loopback(&self.name)
+    }
 }
 
 impl fmt::Display for Host {

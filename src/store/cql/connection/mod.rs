@@ -158,6 +158,9 @@ async fn connect(
     {
         session = builder.build().await;
     }
+    if let Ok(session) = &session {
+        translator.check_nodes(&session.get_cluster_state())?;
+    }
     translator.log_stalls();
     let session = session.map_err(|error| reason::session(&error).explained_by(tls_failure));
 
@@ -218,7 +221,7 @@ mod tests {
     }
 
     async fn failure_within(hosts: &str, timeout: Duration) -> String {
-        let options = CqlOptions::new(hosts, "shop").unwrap().user("app");
+        let options = CqlOptions::new(hosts, "shop").unwrap().user("app").no_tls();
         let options = options.password("s3cret").connect_timeout(timeout);
         let error = session(&options).await.unwrap_err();
         assert!(error.is_retryable() || matches!(error, Error::Refused { .. }));

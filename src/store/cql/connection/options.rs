@@ -16,6 +16,9 @@ pub(crate) const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
+pub(super) const PLAINTEXT_PASSWORD_HINT: &str =
+    "add `tls=true&ca=FILE` to the store URL, or `tls=false` if you trust the network";
+
 const MAX_IDENTIFIER_LENGTH: usize = 48;
 const MAX_PREFIX_LENGTH: usize = 32;
 
@@ -30,6 +33,7 @@ const TIMEOUT_RANGE: std::ops::RangeInclusive<Duration> =
 /// use lamport_seq::store::cql::CqlOptions;
 ///
 /// let options = CqlOptions::from_url("cassandra://app@db1,db2:9142/shop?dc=berlin")?
+///     .tls("/etc/lseq/ca.pem")
 ///     .password("s3cret");
 /// assert_eq!(options.location(), "cassandra://db1,db2:9142/shop");
 /// # Ok::<(), lamport_seq::Error>(())
@@ -46,6 +50,8 @@ pub struct CqlOptions {
     pub(crate) password_file: Option<PathBuf>,
     pub(crate) datacenter: Option<String>,
     pub(crate) tls: Option<TlsOptions>,
+    /// Whether the user has chosen to send the password without TLS.
+    pub(crate) no_tls: bool,
     pub(crate) addresses: HashMap<SocketAddr, SocketAddr>,
     pub(crate) request_timeout: Duration,
     pub(crate) connect_timeout: Duration,
@@ -84,6 +90,7 @@ impl CqlOptions {
             password_file: None,
             datacenter: None,
             tls: None,
+            no_tls: false,
             addresses: HashMap::new(),
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             connect_timeout: DEFAULT_CONNECT_TIMEOUT,
@@ -97,7 +104,8 @@ impl CqlOptions {
     }
 
     /// Sets the password. It never appears in errors, logs or [`Debug`] output, and is ignored
-    /// without a user.
+    /// without a user. Unless every node has a loopback address, connecting then requires
+    /// [`tls`](Self::tls) or [`no_tls`](Self::no_tls).
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
         self
@@ -157,6 +165,13 @@ impl CqlOptions {
         let tls = self.tls.get_or_insert_default();
         tls.ca = ca.into();
         tls.chain_only = true;
+        self
+    }
+
+    /// Allows sending the password in plaintext to other hosts, for a network that you trust. This
+    /// has no effect if TLS is enabled.
+    pub fn no_tls(mut self) -> Self {
+        self.no_tls = true;
         self
     }
 
@@ -230,10 +245,25 @@ impl CqlOptions {
         location(self.scheme, &hosts.join(","), &self.keyspace, &self.prefix)
     }
 
+    /// Returns whether only loopback addresses may be used, because nothing protects the password.
+    pub(super) fn must_use_loopback(&self) -> bool {
+        let has_password = self.password.is_some() || self.password_file.is_some();
+        self.user.is_some() && has_password && self.tls.is_none() && !self.no_tls
+    }
+
     /// Validates the options whose setters are infallible.
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_timeout("request_timeout", self.request_timeout)?;
         check_timeout("connect_timeout", self.connect_timeout)?;
+
+        if self.must_use_loopback()
+            && let Some(host) = self.hosts.iter().find(|host| !host.is_loopback())
+        {
+            return Err(invalid(format!(
+                "the password was not sent, because the connection to {host} would not be \
+                 encrypted; {PLAINTEXT_PASSWORD_HINT}"
+            )));
+        }
 
         let Some(tls) = &self.tls else { return Ok(()) };
         let has_names = !tls.server_names.is_empty();
@@ -296,6 +326,7 @@ impl fmt::Debug for CqlOptions {
             .field("password_file", &self.password_file)
             .field("datacenter", &self.datacenter)
             .field("tls", &self.tls)
+            .field("no_tls", &self.no_tls)
             .field("addresses", &self.addresses)
             .field("request_timeout", &self.request_timeout)
             .field("connect_timeout", &self.connect_timeout)

@@ -1,6 +1,7 @@
 //! Extracts the root cause of a connection failure from the driver's nested errors.
 
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 
 use scylla::errors::{
     BrokenConnectionError, BrokenConnectionErrorKind, ConnectionError, ConnectionPoolError,
@@ -8,6 +9,7 @@ use scylla::errors::{
     NewSessionError, TranslationError,
 };
 
+use super::options::PLAINTEXT_PASSWORD_HINT;
 use super::probe::Stall;
 use crate::store::cql::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use crate::store::{StoreError, StoreErrorKind};
@@ -74,6 +76,15 @@ impl From<Stall> for Reason {
     }
 }
 
+/// Explains why the node at `address` is not used.
+pub(super) fn exposed_password(address: SocketAddr) -> Reason {
+    let text = format!(
+        "the password was not sent to the node at {address}, because the connection would not be \
+         encrypted"
+    );
+    permanent(text, PLAINTEXT_PASSWORD_HINT)
+}
+
 /// Classifies a failure to build a session.
 pub(crate) fn session(error: &NewSessionError) -> Reason {
     match error {
@@ -106,6 +117,9 @@ fn connection(error: &ConnectionError) -> Reason {
         }
         ConnectionError::TranslationError(TranslationError::IoError(error)) => {
             Reason { hint: Some(STALLED_NODE_HINT), ..transient(error.to_string()) }
+        }
+        ConnectionError::TranslationError(TranslationError::NoRuleForAddress(address)) => {
+            exposed_password(*address)
         }
         ConnectionError::IoError(error) => network(error),
         ConnectionError::BrokenConnection(error) => broken(error),
@@ -179,7 +193,12 @@ fn network(error: &io::Error) -> Reason {
 /// Classifies `error` if it is a TLS failure.
 #[cfg(feature = "tls")]
 pub(super) fn tls(error: &io::Error) -> Option<Reason> {
-    super::tls::reason(error).map(|(text, hint)| permanent(text, hint))
+    let error = super::tls::cause(error)?;
+    let (text, hint) = super::tls::describe(error);
+    if super::tls::is_transient(error) {
+        return Some(Reason { hint: Some(hint), ..transient(text) });
+    }
+    Some(permanent(text, hint))
 }
 
 #[cfg(not(feature = "tls"))]

@@ -15,14 +15,18 @@ use super::contact_points::Probes;
 use super::datacenters::DatacenterFilter;
 use super::options::CqlOptions;
 use super::probe::Prober;
-use super::reason::STALLED_NODE_HINT;
+use super::reason::{self, Reason, STALLED_NODE_HINT};
 use crate::runtime::lock;
 
 /// Applies the address map, and fails the first connection to a node that would stall it.
 ///
 /// The driver waits only for that first attempt. It makes further attempts in the background.
+///
+/// Also fails every connection that would send the password to another host unprotected. A contact
+/// point on loopback does not rule that out, because the cluster names the other addresses.
 pub(super) struct Translator {
     map: AddressMap,
+    must_use_loopback: bool,
     prober: Prober,
     contact_points: Probes,
     datacenters: Arc<DatacenterFilter>,
@@ -41,6 +45,7 @@ impl Translator {
     ) -> Self {
         Self {
             map: AddressMap::of(options),
+            must_use_loopback: options.must_use_loopback(),
             prober,
             contact_points,
             datacenters,
@@ -72,6 +77,29 @@ impl Translator {
         self.redirected.set(Redirect { host_id: node.host_id, advertised, contact_point }).is_ok()
     }
 
+    /// Fails if a node of `cluster` cannot be used without exposing the password.
+    pub(super) fn check_nodes(&self, cluster: &ClusterState) -> Result<(), Reason> {
+        for node in cluster.get_nodes_info() {
+            let advertised = SocketAddr::new(node.address.ip(), node.address.port());
+            let address = self.redirect(node.host_id, advertised);
+            let address = address.unwrap_or_else(|| self.map.public(advertised));
+            if self.exposes_password(address) {
+                return Err(reason::exposed_password(address));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the contact point if the node is reached through it.
+    fn redirect(&self, host_id: Uuid, advertised: SocketAddr) -> Option<SocketAddr> {
+        let redirect = self.redirected.get()?;
+        redirect.applies_to(host_id, advertised).then_some(redirect.contact_point)
+    }
+
+    fn exposes_password(&self, address: SocketAddr) -> bool {
+        self.must_use_loopback && !address.ip().to_canonical().is_loopback()
+    }
+
     /// Starts warning about nodes that stall, including those that have done so already.
     pub(super) fn log_stalls(&self) {
         let unlogged = lock(&self.unlogged).take();
@@ -95,13 +123,15 @@ impl AddressTranslator for Translator {
         &self,
         peer: &UntranslatedPeer,
     ) -> Result<SocketAddr, TranslationError> {
-        if let Some(redirect) = self.redirected.get()
-            && redirect.applies_to(peer.host_id(), peer.untranslated_address())
-        {
-            return Ok(redirect.contact_point);
+        if let Some(contact_point) = self.redirect(peer.host_id(), peer.untranslated_address()) {
+            return Ok(contact_point);
         }
 
         let address = self.map.public(peer.untranslated_address());
+        if self.exposes_password(address) {
+            return Err(TranslationError::NoRuleForAddress(address));
+        }
+
         let is_first_attempt = lock(&self.attempted).insert(peer.host_id());
         if !is_first_attempt {
             return Ok(address);

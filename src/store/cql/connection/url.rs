@@ -21,7 +21,7 @@ impl CqlOptions {
     /// | parameter | default | meaning |
     /// |---|---|---|
     /// | `dc` | none | [`datacenter`](Self::datacenter) |
-    /// | `tls` | `false` | `true`, `verify-full` or [`verify-ca`](Self::tls_verify_ca), with `ca` |
+    /// | `tls` | none | `true`, `verify-full` or [`verify-ca`](Self::tls_verify_ca), with `ca`; or [`false`](Self::no_tls) |
     /// | `ca`, `cert`, `key` | none | PEM files: [`tls`](Self::tls) and [`client_certificate`](Self::client_certificate) |
     /// | `server_name` | none | [`tls_server_name`](Self::tls_server_name), `NAME,...` |
     /// | `prefix` | none | [`prefix`](Self::prefix) |
@@ -168,8 +168,11 @@ struct TlsParameters {
 impl TlsParameters {
     fn apply(self, options: CqlOptions) -> Result<CqlOptions, Error> {
         let options = match (self.mode, self.ca) {
-            (TlsMode::Off, None) => options,
-            (TlsMode::Off, Some(_)) => return Err(invalid("`ca` without TLS: add `tls=true`")),
+            (TlsMode::Unset, None) => options,
+            (TlsMode::Off, None) => options.no_tls(),
+            (TlsMode::Unset | TlsMode::Off, Some(_)) => {
+                return Err(invalid("`ca` without TLS: add `tls=true`"));
+            }
             (TlsMode::VerifyFull, Some(ca)) => options.tls(ca),
             (TlsMode::VerifyCa, Some(ca)) => options.tls_verify_ca(ca),
             (_, None) => {
@@ -192,6 +195,7 @@ impl TlsParameters {
 #[derive(Default)]
 enum TlsMode {
     #[default]
+    Unset,
     Off,
     VerifyFull,
     VerifyCa,
@@ -362,6 +366,28 @@ mod tests {
             assert!(!error.contains("s3cret"), "{url}: {error}");
         }
         assert!(error_for("cassandra://app:s3cret@db1/shop").contains("LSEQ_PASSWORD_FILE"));
+    }
+
+    #[test]
+    fn password_beyond_loopback_requires_tls_or_an_opt_out() {
+        for (rest, is_allowed) in [
+            ("app@db1/shop", false),
+            ("app@10.0.0.1/shop", false),
+            ("app@127.0.0.1,db1/shop", false),
+            ("app@localhost.example.com/shop", false),
+            ("app@127.0.0.2,[::1],LocalHost:9142/shop", true),
+            ("app@db1/shop?tls=false", true),
+            ("app@db1/shop?tls=true&ca=x", true),
+            ("app@db1/shop?tls=verify-ca&ca=x", true),
+            ("db1/shop", true),
+        ] {
+            let options = CqlOptions::from_url(&format!("cassandra://{rest}")).unwrap();
+            for options in [options.clone().password("s3cret"), options.password_file("file")] {
+                let error = options.check().err().map(|error| error.to_string());
+                assert_eq!(error.is_none(), is_allowed, "{rest}");
+                assert!(error.is_none_or(|error| error.contains("or `tls=false`")));
+            }
+        }
     }
 
     #[test]

@@ -46,6 +46,28 @@ impl Network {
     }
 }
 
+/// The nodes are mapped to `0.0.0.0`, which is not a loopback address but leads to this host.
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn password_is_not_sent_to_discovered_nodes_beyond_loopback() {
+    let network = Network::new().await;
+    let mut options = CqlOptions::new(&network.gateways[0].address.to_string(), "shop").unwrap();
+    options = options.user("app").password("s3cret").connect_timeout(TIMEOUT);
+    for gateway in &network.gateways {
+        options = options.map_address(gateway.node, ([0; 4], gateway.address.port()).into());
+    }
+    // A connection to one of the other gateways would not be answered.
+    network.gateways[0].serve(None, Duration::ZERO);
+
+    let error = CqlStore::connect(options.clone()).await.unwrap_err();
+    assert!(matches!(error, Error::Refused { .. }), "{error:?}");
+    assert!(error.hint().unwrap().contains("or `tls=false`"), "{error:?}");
+
+    network.gateways[1..].iter().for_each(|gateway| gateway.serve(None, Duration::ZERO));
+    let store = CqlStore::connect(options.no_tls()).await.unwrap();
+    wait_until("all nodes are connected", || connected_nodes(&store) == 3).await;
+}
+
 pub(super) fn connected_nodes(store: &CqlStore) -> usize {
     let state = store.session().get_cluster_state();
     state.get_nodes_info().iter().filter(|node| node.is_connected()).count()

@@ -8,6 +8,7 @@ use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use rustls::version::TLS13;
 use rustls::{ALL_VERSIONS, SupportedProtocolVersion};
 use test_support::{SharedBuffer, assert_contains, assert_matches, certificate};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tracing::Level;
 
 use super::gateway::{Gateway, acceptor, mutual_acceptor};
@@ -104,6 +105,28 @@ async fn invalid_certificates_are_refused_in_every_mode() {
             assert_refused(name, &tls_query(mode, ca), &expected).await;
         }
     }
+}
+
+#[tokio::test]
+async fn internal_error_of_a_node_is_retryable() {
+    const INTERNAL_ERROR_ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 80];
+
+    let node = tokio::net::TcpListener::bind((IP, 0)).await.unwrap();
+    let query = tls_query("true", "ca");
+    let url = format!("cassandra://{}/shop?{query}", node.local_addr().unwrap());
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = node.accept().await {
+            drop(client.write_all(&INTERNAL_ERROR_ALERT).await);
+            // Closing with unread input would reset the connection and discard the alert.
+            drop(client.read_to_end(&mut Vec::new()).await);
+        }
+    });
+
+    let error = CqlStore::connect(CqlOptions::from_url(&url).unwrap()).await.unwrap_err();
+
+    assert!(error.is_retryable(), "{error:?}");
+    assert_contains!(error.hint().unwrap(), "check the node's log");
+    assert_contains!(format!("{:#}", anyhow::Error::from(error)), "internal error");
 }
 
 /// Whether the driver sees a node's TLS alert is a race. So only the first connection, which is the

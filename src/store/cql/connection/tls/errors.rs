@@ -40,8 +40,13 @@ impl fmt::Display for NameMismatch {
     }
 }
 
+/// Returns whether a retry may succeed. RFC 8446 defines `internal_error` as unrelated to the peer.
+pub(crate) fn is_transient(error: &Error) -> bool {
+    matches!(error, Error::AlertReceived(AlertDescription::InternalError))
+}
+
 /// Returns a description of a failed handshake, and a hint.
-pub(super) fn describe(error: &Error) -> (String, &'static str) {
+pub(crate) fn describe(error: &Error) -> (String, &'static str) {
     match error {
         Error::InvalidCertificate(error) => {
             let (problem, hint) = certificate_problem(error);
@@ -50,6 +55,10 @@ pub(super) fn describe(error: &Error) -> (String, &'static str) {
         Error::InvalidMessage(_) => (
             "the server did not respond with TLS".to_owned(),
             "remove `tls=true` (or `tls=verify-ca`) and `ca` if the CQL port does not use TLS",
+        ),
+        error if is_transient(error) => (
+            "the node reported an internal error in the TLS connection".to_owned(),
+            "retry, and check the node's log if the error persists",
         ),
         Error::AlertReceived(alert) => {
             (format!("the node rejected the TLS handshake: {alert:?}"), alert_hint(*alert))

@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+pub(super) use self::errors::{describe, is_transient};
 use self::verifier::{AcceptedNames, RejectionLog, Verifier};
 use super::host::Host;
 use super::options::TlsOptions;
@@ -179,9 +180,9 @@ fn unusable(parameter: &str, path: &Path, error: &rustls::Error) -> Error {
     invalid(format!("{parameter}: `{path}` cannot be used: {error}"))
 }
 
-/// Returns a description and a hint if `error` is a TLS failure.
-pub(super) fn reason(error: &io::Error) -> Option<(String, &'static str)> {
-    error.get_ref()?.downcast_ref().map(errors::describe)
+/// Returns the TLS failure behind `error`, if there is one.
+pub(super) fn cause(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
 }
 
 #[cfg(test)]
@@ -249,11 +250,11 @@ mod tests {
 
     #[test]
     fn handshake_failures_have_distinct_errors() {
-        let message = |error: rustls::Error| reason(&io::Error::other(error)).unwrap().0;
+        let message = |error: rustls::Error| describe(cause(&io::Error::other(error)).unwrap()).0;
         let unknown = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
         assert!(message(unknown).contains("authority"));
         let plain = rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType);
         assert!(message(plain).contains("did not respond with TLS"));
-        assert!(reason(&io::Error::from(io::ErrorKind::ConnectionRefused)).is_none());
+        assert!(cause(&io::Error::from(io::ErrorKind::ConnectionRefused)).is_none());
     }
 }
