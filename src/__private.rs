@@ -59,7 +59,7 @@ pub mod settings {
 /// What the watermark store shares with the sources of a migration.
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod sql {
-    pub use crate::store::sql::login::{is_wrong_password, unsupported};
+    pub use crate::store::sql::login::{TLS_HINT, is_tls_failure, is_wrong_password, unsupported};
     pub use crate::store::sql::pgpass::problem as pgpass_problem;
     pub use crate::store::sql::schemas::{OtherSchemas, SqlWatermarksExt};
     pub use crate::store::sql::server_url::*;

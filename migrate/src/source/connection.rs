@@ -116,7 +116,12 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
         sqlx::Error::Configuration(error) => {
             Error::invalid("invalid source URL").with_source(error)
         }
-        sqlx::Error::Io(_) | sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => {
+        error if sql::is_tls_failure(&error) => {
+            Error::refused("cannot connect to the source with TLS")
+                .with_source(error)
+                .with_hint(format!("nothing was changed: {}", sql::TLS_HINT))
+        }
+        sqlx::Error::Io(_) | sqlx::Error::Protocol(_) => {
             unavailable("the connection to the source failed").with_source(error)
         }
         error => Error::refused("unexpected response from the source").with_source(error),

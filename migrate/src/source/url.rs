@@ -99,10 +99,7 @@ impl Database {
 }
 
 async fn postgres(url: &str, options: &SourceOptions) -> Result<Postgres, Error> {
-    let mut server = parse(url)?.postgres().map_err(invalid_url)?;
-    if let Some(password) = &options.password {
-        server = server.password(password);
-    }
+    let server = parse(url)?.postgres(options.password.as_deref()).map_err(invalid_url)?;
     let connected = Postgres::connect(server, options.timeout).await;
     connected.map_err(|error| {
         if options.password.is_some() || error.to_string() != WRONG_PASSWORD {
@@ -115,10 +112,7 @@ async fn postgres(url: &str, options: &SourceOptions) -> Result<Postgres, Error>
 }
 
 async fn mysql(url: &str, options: &SourceOptions) -> Result<MySql, Error> {
-    let mut server = parse(url)?.mysql().map_err(invalid_url)?;
-    if let Some(password) = &options.password {
-        server = server.password(password);
-    }
+    let server = parse(url)?.mysql(options.password.as_deref()).map_err(invalid_url)?;
     let connected = MySql::connect(&server, options.timeout).await;
     connected.map_err(|error| {
         if options.password.is_some() || error.to_string() != WRONG_PASSWORD {

@@ -42,10 +42,7 @@ impl Connection {
         match url.dialect {
             #[cfg(feature = "postgres")]
             Dialect::Postgres => {
-                let mut options = url.postgres().map_err(failure::unusable_url)?;
-                if let Some(password) = password {
-                    options = options.password(password);
-                }
+                let options = url.postgres(password).map_err(failure::unusable_url)?;
                 let options = options.application_name("lseq").disable_statement_logging();
 
                 let connection = options.connect().await.map_err(failed)?;
@@ -56,10 +53,7 @@ impl Connection {
             }
             #[cfg(feature = "mysql")]
             Dialect::MySql => {
-                let mut options = url.mysql().map_err(failure::unusable_url)?;
-                if let Some(password) = password {
-                    options = options.password(password);
-                }
+                let options = url.mysql(password).map_err(failure::unusable_url)?;
                 let options = options.disable_statement_logging();
 
                 let mut connection = Self::MySql(options.connect().await.map_err(failed)?);

@@ -11,8 +11,6 @@ use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind, refused};
 use crate::text;
 
-const TLS_HINT: &str = "check that the server has TLS enabled, and that the URL names the host in \
-    its certificate and the PEM file of the CA that signed it";
 const PASSWORD_HINT: &str = "check that its URL names the right user, and set \
     LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to that user's password";
 
@@ -190,12 +188,8 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
 
     match error {
         sqlx::Error::Database(error) => of_server(&*error),
-        // rustls reports a failed handshake as invalid data.
-        sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
-            unavailable(error).with_hint(TLS_HINT)
-        }
+        error if login::is_tls_failure(&error) => unavailable(error).with_hint(login::TLS_HINT),
         sqlx::Error::Io(error) => unavailable(error),
-        sqlx::Error::Tls(_) => unavailable(error).with_hint(TLS_HINT),
         sqlx::Error::Protocol(_) => unavailable(error),
         error => refused(format!("cannot use the watermark store: {error}")),
     }

@@ -10,6 +10,22 @@ pub(super) const SOCKET_NEEDS_TLS: &str = "on the server's Unix socket, this use
 const OLD_CERTIFICATE: &str =
     "the server's certificate is not X.509 v3: reissue it as described in docs/guides/tls.md";
 
+/// What to do about a [TLS failure](is_tls_failure).
+pub const TLS_HINT: &str = "check that the server has TLS enabled, and that the URL names the host \
+    in its certificate and, for a private CA, has `sslrootcert=FILE` (MySQL: `ssl-ca=FILE`). If you \
+    trust the network, use `sslmode=prefer` (MySQL: `ssl-mode=PREFERRED`) instead, which does not \
+    verify the server";
+
+/// Returns whether the server offers no TLS, or the handshake has failed.
+pub fn is_tls_failure(error: &sqlx::Error) -> bool {
+    match error {
+        sqlx::Error::Tls(_) => true,
+        // rustls reports a failed handshake as invalid data.
+        sqlx::Error::Io(error) => error.kind() == std::io::ErrorKind::InvalidData,
+        _ => false,
+    }
+}
+
 /// Returns whether PostgreSQL or `PgBouncer`, which has no code for this, rejected the password.
 pub fn is_wrong_password(error: &dyn DatabaseError) -> bool {
     const INVALID_PASSWORD: &str = "28P01";

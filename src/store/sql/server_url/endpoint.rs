@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::syntax::SEVERAL_HOSTS;
 use super::{Dialect, Environment, InvalidUrl, Parameters, invalid};
+use crate::text::is_loopback;
 
 /// PostgreSQL poolers find the tenant beside one of these in the user's name, as in `lseq.project`.
 const TENANT_SEPARATORS: [char; 4] = ['.', '@', '|', '#'];
@@ -72,6 +73,14 @@ impl Endpoint {
             path.push(format!(".s.PGSQL.{}", self.port));
         }
         Some(path.display().to_string())
+    }
+
+    /// Returns whether a connection stays on this host.
+    pub(super) fn is_local(&self) -> bool {
+        match self.host_address {
+            Some(address) => address.to_canonical().is_loopback(),
+            None => self.host.is_empty() || self.host.starts_with('/') || is_loopback(&self.host),
+        }
     }
 
     /// Returns a text that is equal for all spellings of this address. See `docs/formats.md`.

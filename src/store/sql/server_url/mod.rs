@@ -24,7 +24,7 @@ use url::Url;
 
 use self::endpoint::Endpoint;
 use self::parameters::Parameters;
-use self::tls::Tls;
+use self::tls::{Mode, Tls};
 use super::dialect::Dialect;
 use crate::runtime::lock;
 use crate::text::SqlUrl;
@@ -49,6 +49,8 @@ pub struct ServerUrl {
     endpoint: Endpoint,
     parameters: Parameters,
     tls: Tls,
+    /// Replaces `tls` for a connection that has a password.
+    tls_with_password: Tls,
 }
 
 impl ServerUrl {
@@ -66,14 +68,25 @@ impl ServerUrl {
         let parts = syntax::split(url.rest)?;
         let parameters = Parameters::sort(dialect, parts.parameters)?;
         let endpoint = Endpoint::new(dialect, &parameters, environment)?;
-        let tls = Tls::new(url, &parameters, environment)?;
+        let tls = Tls::new(url, &parameters, environment, Mode::Preferred)?;
+        let safe_mode = if endpoint.is_local() { Mode::Preferred } else { Mode::VerifyFull };
+        let tls_with_password = Tls::new(url, &parameters, environment, safe_mode)?;
 
         let location = format!("{}://{}", url.scheme, parts.host_and_path);
         let mut other_spellings = endpoint.spellings(parts.host_and_path);
         other_spellings.retain(|spelling| *spelling != location);
         let address = endpoint.identity();
 
-        Ok(Self { dialect, location, other_spellings, address, endpoint, parameters, tls })
+        Ok(Self {
+            dialect,
+            location,
+            other_spellings,
+            address,
+            endpoint,
+            parameters,
+            tls,
+            tls_with_password,
+        })
     }
 
     /// Returns whether the URL selects a database. Only PostgreSQL has a default.
@@ -104,11 +117,12 @@ impl ServerUrl {
     }
 
     /// Returns the options for one connection to PostgreSQL. Reusing them would keep the
-    /// certificates and the password from being read again.
+    /// certificates and the password from being read again. Without a `password`, the driver looks
+    /// for one as libpq does.
     #[cfg(feature = "postgres")]
-    pub fn postgres(&self) -> Result<PgConnectOptions, InvalidUrl> {
+    pub fn postgres(&self, password: Option<&str>) -> Result<PgConnectOptions, InvalidUrl> {
         let Endpoint { host, port, user, database, .. } = &self.endpoint;
-        let mut url = self.prepare_connection()?;
+        let mut url = self.driver_url();
 
         // The driver looks these up in the password file, so they cannot be set afterward.
         if !host.is_empty() {
@@ -120,7 +134,13 @@ impl ServerUrl {
             .append_pair("dbname", database);
 
         let mut options = PgConnectOptions::from_url(&url).map_err(invalid)?;
-        if self.tls.trusts_only_system {
+        if let Some(password) = password {
+            options = options.password(password);
+        }
+
+        let tls = self.prepare_tls(has_password(&options))?;
+        options = options.ssl_mode(tls.mode.parse().map_err(invalid)?);
+        if tls.trusts_only_system {
             options = options.ssl_root_cert_from_pem(Vec::new());
         }
         // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
@@ -130,9 +150,9 @@ impl ServerUrl {
     /// Returns the options for one connection to MySQL or MariaDB. Reusing them would keep the
     /// certificates from being read again.
     #[cfg(feature = "mysql")]
-    pub fn mysql(&self) -> Result<MySqlConnectOptions, InvalidUrl> {
+    pub fn mysql(&self, password: Option<&str>) -> Result<MySqlConnectOptions, InvalidUrl> {
         let Endpoint { host, port, user, database, .. } = &self.endpoint;
-        let options = MySqlConnectOptions::from_url(&self.prepare_connection()?);
+        let options = MySqlConnectOptions::from_url(&self.driver_url());
         let mut options = options.map_err(invalid)?.port(*port).username(user).database(database);
 
         // Even on a socket, the certificate must be that of the named host.
@@ -142,31 +162,34 @@ impl ServerUrl {
         if self.socket().is_some() {
             options = options.socket(host);
         }
-        if let Some(password) = self.parameters.get("password") {
+
+        let password = password.or(self.parameters.get("password"));
+        if let Some(password) = password {
             options = options.password(password);
         }
-        Ok(options)
+        let tls = self.prepare_tls(password.is_some())?;
+        Ok(options.ssl_mode(tls.mode.parse().map_err(invalid)?))
     }
 
-    /// Reports what the driver would not, and returns the parameters in the form that it takes.
-    fn prepare_connection(&self) -> Result<Url, InvalidUrl> {
+    /// Returns the parameters in the form that the driver takes, and reports those that it ignores.
+    fn driver_url(&self) -> Url {
         self.warn_about_ignored_parameters();
-        self.tls.check_files()?;
-        self.warn_about_other_certificates();
 
         let mut url = Url::parse("sql:///").expect("the URL is valid");
-        url.query_pairs_mut()
-            .extend_pairs(self.parameters.for_driver())
-            .append_pair("sslmode", self.tls.mode);
-        Ok(url)
+        url.query_pairs_mut().extend_pairs(self.parameters.for_driver());
+        url
     }
 
-    fn warn_about_other_certificates(&self) {
-        if let Some(warning) = &self.tls.warning
+    /// Returns the TLS settings of one connection, after checking their files.
+    fn prepare_tls(&self, has_password: bool) -> Result<&Tls, InvalidUrl> {
+        let tls = if has_password { &self.tls_with_password } else { &self.tls };
+        tls.check_files()?;
+        if let Some(warning) = &tls.warning
             && is_first_warning(&self.address)
         {
             tracing::warn!(target: "lamport_seq::tls", host = self.endpoint.host, "{warning}");
         }
+        Ok(tls)
     }
 
     fn warn_about_ignored_parameters(&self) {
@@ -179,6 +202,13 @@ impl ServerUrl {
             }
         }
     }
+}
+
+/// Returns whether `options` have a password, which the driver may have found by itself.
+#[cfg(feature = "postgres")]
+fn has_password(options: &PgConnectOptions) -> bool {
+    // The driver shows the password only in a URL, and panics on a name that a URL cannot hold.
+    options.clone().username("user").host("host").to_url_lossy().password().is_some()
 }
 
 /// Allows one warning about `subject` in each process, however many connections it opens.

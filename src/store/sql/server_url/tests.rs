@@ -52,8 +52,8 @@ fn modes(end: &str) -> [&'static str; 2] {
 #[test]
 fn parameters_choose_the_mode() {
     for (end, expected) in [
-        ("?ssl-ca=ca.pem", ["verify-ca", "VERIFY_CA"]),
-        ("?ssl-ca=ca.pem&ssl-ca=", ["verify-ca", "VERIFY_CA"]),
+        ("?ssl-ca=ca.pem", ["verify-full", "VERIFY_IDENTITY"]),
+        ("?ssl-ca=ca.pem&ssl-ca=", ["verify-full", "VERIFY_IDENTITY"]),
         ("?sslcert=me.pem&ssl-cert=", ["require", "REQUIRED"]),
         ("?sslkey=me.key&sslkey=", ["require", "REQUIRED"]),
         ("?sslrootcert=system&ssl-ca=", ["verify-full", "rejected"]),
@@ -70,6 +70,45 @@ fn parameters_choose_the_mode() {
         assert_eq!(modes(end), expected, "{end}");
     }
     assert_eq!(parse("jdbc:postgresql://db1/shop?ssl=true").unwrap().tls.mode, "verify-full");
+}
+
+#[test]
+fn password_beyond_loopback_needs_a_verified_server_or_an_explicit_mode() {
+    let mode = |url: &str, password| {
+        let server = parse(url).unwrap();
+        if url.starts_with("mysql") {
+            format!("{:?}", server.mysql(password).unwrap().get_ssl_mode())
+        } else {
+            format!("{:?}", server.postgres(password).unwrap().get_ssl_mode())
+        }
+    };
+    for (url, expected) in [
+        ("postgres://db1/shop", "VerifyFull"),
+        ("postgres://a%2Fb@[fd00::1]/shop?ssl=true", "VerifyFull"),
+        ("postgres://localhost/shop?hostaddr=10.0.0.1", "VerifyFull"),
+        ("postgres://localhost/shop?host=db1", "VerifyFull"),
+        ("postgres://db1/shop?sslmode=prefer", "Prefer"),
+        ("postgres://db1/shop?sslmode=require", "Require"),
+        ("postgres://db1/shop?sslmode=disable", "Disable"),
+        ("postgres://localhost/shop", "Prefer"),
+        ("postgres://[::1]/shop", "Prefer"),
+        ("postgres://db1/shop?hostaddr=127.0.0.1", "Prefer"),
+        ("postgres:///shop?host=/run/postgresql", "Prefer"),
+        ("mysql://10.0.0.1/shop", "VerifyIdentity"),
+        ("mysql://db1/shop?ssl-mode=PREFERRED", "Preferred"),
+        ("mysql://127.0.0.1/shop", "Preferred"),
+        ("mysql://db1/shop?socket=/run/mysqld.sock", "Preferred"),
+    ] {
+        assert_eq!(mode(url, Some("secret")), expected, "{url}");
+    }
+
+    assert_eq!(mode("postgres://shop:secret@db1/shop", None), "VerifyFull");
+    assert_eq!(mode("mysql://shop:secret@db1/shop", None), "VerifyIdentity");
+    assert_eq!(mode("mysql://db1/shop", None), "Preferred");
+
+    let environment = |name: &str| (name == "PGSSLMODE").then(|| "prefer".to_owned());
+    let chosen = ServerUrl::parse_in("postgres://db1/shop", &environment).unwrap();
+    assert_eq!(chosen.tls_with_password.mode, "prefer");
 }
 
 #[test]
@@ -199,9 +238,9 @@ proptest! {
         let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
         let rest = format!("//{}:secret@db1/{}", encode(&user), encode(&name));
 
-        let options = parse(&format!("postgres:{rest}")).unwrap().postgres().unwrap();
+        let options = parse(&format!("postgres:{rest}")).unwrap().postgres(None).unwrap();
         prop_assert_eq!((options.get_username(), options.get_database()), (&*user, Some(&*name)));
-        let options = parse(&format!("mysql:{rest}")).unwrap().mysql().unwrap();
+        let options = parse(&format!("mysql:{rest}")).unwrap().mysql(None).unwrap();
         prop_assert_eq!((options.get_username(), options.get_database()), (&*user, Some(&*name)));
     }
 
@@ -217,7 +256,7 @@ proptest! {
 #[test]
 fn private_ca_causes_a_warning_unless_the_host_name_is_verified() {
     for (url, warns) in [
-        ("postgres://db1/shop?sslrootcert=ca.pem", true),
+        ("postgres://db1/shop?sslrootcert=ca.pem", false),
         ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=require", true),
         ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=verify-full", false),
         ("postgres://db1/shop?sslrootcert=system", false),

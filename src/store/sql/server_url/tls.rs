@@ -1,4 +1,6 @@
 //! Chooses the TLS mode of a URL, which is never weaker than any of its parameters asks.
+//!
+//! Unless the user has chosen a mode, a password leaves this host only for a verified server.
 
 use std::{fs, io};
 
@@ -28,7 +30,7 @@ const FILES: [FileSetting; 3] = [
 
 /// What a connection guarantees, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Mode {
+pub(super) enum Mode {
     Disabled,
     Preferred,
     Required,
@@ -79,10 +81,12 @@ pub(super) struct Tls {
 impl Tls {
     /// Determines the TLS mode and the files that it needs, from the URL or else the `environment`.
     /// Fails if an unknown or overridden parameter asks for more security than that mode gives.
+    /// The `default` applies if neither has a mode.
     pub(super) fn new(
         url: SqlUrl<'_>,
         parameters: &Parameters,
         environment: Environment<'_>,
+        default: Mode,
     ) -> Result<Self, InvalidUrl> {
         let setting = |name, variable| {
             parameters.tls_file(name).map(str::to_owned).or_else(|| environment(variable))
@@ -91,7 +95,7 @@ impl Tls {
         let trusts_only_system = !url.is_mysql() && ca.as_deref() == Some("system");
 
         // As in libpq, naming the trusted certificates turns on verification.
-        let mut mode = requested(url, parameters, environment)?;
+        let mut mode = requested(url, parameters, environment, default)?;
         if trusts_only_system {
             mode = Mode::VerifyFull;
         } else if mode == Mode::Required && ca.is_some() {
@@ -153,18 +157,20 @@ fn check_readable(path: &str) -> io::Result<()> {
     }
 }
 
-/// Returns the mode in the URL, or else that in the environment. Unless the URL itself disables
-/// TLS, the result is at least the [`implied`] mode.
+/// Returns the mode in the URL, or else that in the environment, or else `default`. Unless the URL
+/// itself disables TLS, the result is at least the [`implied`] mode.
 fn requested(
     url: SqlUrl<'_>,
     parameters: &Parameters,
     environment: Environment<'_>,
+    default: Mode,
 ) -> Result<Mode, InvalidUrl> {
     let in_url = parameters.values("sslmode").last();
     let mode = match (in_url, environment("PGSSLMODE")) {
         (Some(text), _) => Mode::parse(url, text)?,
         (None, Some(text)) => Mode::parse(url, &text)?,
-        (None, None) => Mode::Preferred,
+        (None, None) if parameters.tls_file("ssl-ca").is_some() => Mode::VerifyFull,
+        (None, None) => default,
     };
 
     if in_url.is_some() && mode == Mode::Disabled {
