@@ -20,7 +20,8 @@ ENV XDG_STATE_HOME=/var/lib
 # file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532
 # By default, the server listens on loopback, which published ports do not reach. Pass an address
-# such as `--http=0.0.0.0:7080` and a password, as docs/guides/containers.md shows.
+# such as `--http=0.0.0.0:7080`, a password, and a certificate or `--no-tls`, as
+# docs/guides/containers.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
 # On a cluster, the server starts only after `lseq init` has protected it; see docs/guarantee.md.

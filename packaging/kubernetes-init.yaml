@@ -24,7 +24,9 @@ spec:
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
           env:
-            - {name: LSEQ_STORE, value: "cassandra://admin@cassandra/lseq"}
+            # The password is sent in plaintext. For TLS, add ca.pem to the secret, and use
+            # tls=true&ca=/run/secrets/lseq/ca.pem.
+            - {name: LSEQ_STORE, value: "cassandra://admin@cassandra/lseq?tls=false"}
             - {name: LSEQ_WATERMARK_DIR, value: "off"}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/admin-password}
           resources:

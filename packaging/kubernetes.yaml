@@ -41,11 +41,15 @@ spec:
             # For Redis or PostgreSQL clients, add --redis=0.0.0.0:7379 or --postgres=0.0.0.0:7432,
             # and add that port to the Service.
             - --http=0.0.0.0:7080
+            # Applications send their password in plaintext. For TLS, add cert.pem and key.pem to the
+            # secret, and pass --tls-cert=/run/secrets/lseq/cert.pem and --tls-key instead.
+            - --no-tls
             # Prometheus needs no password. Any pod can then read sequence names and rates.
             - --public-metrics
           env:
-            # cql/grants.cql creates this role.
-            - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq"}
+            # cql/grants.cql creates this role. Its password is sent in plaintext. For TLS, add ca.pem
+            # to the secret, and use tls=true&ca=/run/secrets/lseq/ca.pem.
+            - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq?tls=false"}
             # With a watermark store, add LSEQ_WATERMARK_STORE and LSEQ_WATERMARK_PASSWORD_FILE,
             # also in kubernetes-init.yaml, and add that password to both secrets.
             - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
