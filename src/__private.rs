@@ -61,6 +61,7 @@ pub mod settings {
 pub mod sql {
     pub use crate::store::sql::login::{TLS_HINT, is_tls_failure, is_wrong_password, unsupported};
     pub use crate::store::sql::pgpass::problem as pgpass_problem;
+    pub use crate::store::sql::relay::Connector;
     pub use crate::store::sql::schemas::{OtherSchemas, SqlWatermarksExt};
     pub use crate::store::sql::server_url::*;
 }

@@ -5,9 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::sql;
 use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlDatabaseError;
-use sqlx::{
-    AssertSqlSafe, ColumnIndex, ConnectOptions, Database, Decode, Executor, Row, Type, raw_sql,
-};
+use sqlx::{AssertSqlSafe, ColumnIndex, Database, Decode, Executor, Row, Type, raw_sql};
 use tokio::time::timeout;
 
 use super::query::UNKNOWN_COLUMN;
@@ -26,10 +24,10 @@ where
     for<'c> &'c mut D::Connection: Executor<'c, Database = D>,
 {
     pub(super) async fn connect(
-        options: &<D::Connection as sqlx::Connection>::Options,
+        server: sql::Connector<<D::Connection as sqlx::Connection>::Options>,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let connection = with_timeout(timeout, options.connect()).await?;
+        let connection = with_timeout(timeout, server.connect()).await?;
         Ok(Self { connection, timeout })
     }
 

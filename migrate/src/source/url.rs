@@ -113,7 +113,7 @@ async fn postgres(url: &str, options: &SourceOptions) -> Result<Postgres, Error>
 
 async fn mysql(url: &str, options: &SourceOptions) -> Result<MySql, Error> {
     let server = parse(url)?.mysql(options.password.as_deref()).map_err(invalid_url)?;
-    let connected = MySql::connect(&server, options.timeout).await;
+    let connected = MySql::connect(server, options.timeout).await;
     connected.map_err(|error| {
         if options.password.is_some() || error.to_string() != WRONG_PASSWORD {
             return error;

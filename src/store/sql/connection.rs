@@ -42,10 +42,11 @@ impl Connection {
         match url.dialect {
             #[cfg(feature = "postgres")]
             Dialect::Postgres => {
-                let options = url.postgres(password).map_err(failure::unusable_url)?;
-                let options = options.application_name("lseq").disable_statement_logging();
+                let mut server = url.postgres(password).map_err(failure::unusable_url)?;
+                server.options =
+                    server.options.application_name("lseq").disable_statement_logging();
 
-                let connection = options.connect().await.map_err(failed)?;
+                let connection = server.connect().await.map_err(failed)?;
 
                 // The driver reports a server's warnings only as log events, so a subscriber
                 // catches them.
@@ -53,10 +54,10 @@ impl Connection {
             }
             #[cfg(feature = "mysql")]
             Dialect::MySql => {
-                let options = url.mysql(password).map_err(failure::unusable_url)?;
-                let options = options.disable_statement_logging();
+                let mut server = url.mysql(password).map_err(failure::unusable_url)?;
+                server.options = server.options.disable_statement_logging();
 
-                let mut connection = Self::MySql(options.connect().await.map_err(failed)?);
+                let mut connection = Self::MySql(server.connect().await.map_err(failed)?);
 
                 // This sets up the session, and returns a row if other servers accept writes too.
                 let multi_primary_settings = connection.run(super::dialect::MYSQL_SESSION).await?;

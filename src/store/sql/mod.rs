@@ -10,6 +10,7 @@ pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
 mod reads;
+pub(crate) mod relay;
 pub(crate) mod schemas;
 pub(crate) mod server_url;
 #[cfg(feature = "postgres")]

@@ -17,6 +17,7 @@ mod table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::sql::Connector;
 use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
@@ -50,10 +51,10 @@ pub(super) struct MySql {
 
 impl MySql {
     pub(super) async fn connect(
-        options: &MySqlConnectOptions,
+        server: Connector<MySqlConnectOptions>,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let mut connection: Connection<Engine> = Connection::connect(options, timeout).await?;
+        let mut connection: Connection<Engine> = Connection::connect(server, timeout).await?;
         let row = connection
             .row("SELECT CAST(DATABASE() AS CHAR), CAST(VERSION() AS CHAR)".to_owned())
             .await?;

@@ -15,6 +15,7 @@ mod survey;
 use std::time::Duration;
 
 use lamport_seq::__private::boxed;
+use lamport_seq::__private::sql::Connector;
 use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
@@ -40,11 +41,11 @@ pub(super) struct Postgres {
 
 impl Postgres {
     pub(super) async fn connect(
-        options: PgConnectOptions,
+        mut server: Connector<PgConnectOptions>,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let options = options.application_name("lseq migrate");
-        let connection = Connection::connect(&options, timeout).await?;
+        server.options = server.options.application_name("lseq migrate");
+        let connection = Connection::connect(server, timeout).await?;
         Ok(Self { connection, timeout, holds_lock: false })
     }
 

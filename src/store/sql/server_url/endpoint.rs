@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::syntax::SEVERAL_HOSTS;
 use super::{Dialect, Environment, InvalidUrl, Parameters, invalid};
+use crate::store::sql::relay::Server;
 use crate::text::is_loopback;
 
 /// PostgreSQL poolers find the tenant beside one of these in the user's name, as in `lseq.project`.
@@ -81,6 +82,18 @@ impl Endpoint {
             Some(address) => address.to_canonical().is_loopback(),
             None => self.host.is_empty() || self.host.starts_with('/') || is_loopback(&self.host),
         }
+    }
+
+    /// Returns the server, unless it is reached through a socket. Its certificate is for `name`, or
+    /// else for the host.
+    pub(super) fn tcp_server(&self, name: Option<&str>) -> Option<Server> {
+        let host = self.host.trim_matches(['[', ']']);
+        (!host.is_empty() && !host.starts_with('/')).then(|| Server {
+            dialect: self.dialect,
+            host: self.host_address.map_or_else(|| host.to_owned(), |it| it.to_string()),
+            port: self.port,
+            name: name.unwrap_or(host).to_owned(),
+        })
     }
 
     /// Returns a text that is equal for all spellings of this address. See `docs/formats.md`.

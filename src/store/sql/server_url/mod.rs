@@ -17,15 +17,16 @@ use std::sync::Mutex;
 
 use sqlx::ConnectOptions as _;
 #[cfg(feature = "mysql")]
-use sqlx::mysql::MySqlConnectOptions;
+use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 #[cfg(feature = "postgres")]
-use sqlx::postgres::PgConnectOptions;
+use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use url::Url;
 
 use self::endpoint::Endpoint;
 use self::parameters::Parameters;
 use self::tls::{Mode, Tls};
 use super::dialect::Dialect;
+use super::relay::{Connector, Relay};
 use crate::runtime::lock;
 use crate::text::SqlUrl;
 
@@ -116,11 +117,13 @@ impl ServerUrl {
         self.endpoint.socket()
     }
 
-    /// Returns the options for one connection to PostgreSQL. Reusing them would keep the
-    /// certificates and the password from being read again. Without a `password`, the driver looks
-    /// for one as libpq does.
+    /// Prepares one connection to PostgreSQL, with the current certificates. Without a `password`,
+    /// the driver looks for one as libpq does.
     #[cfg(feature = "postgres")]
-    pub fn postgres(&self, password: Option<&str>) -> Result<PgConnectOptions, InvalidUrl> {
+    pub fn postgres(
+        &self,
+        password: Option<&str>,
+    ) -> Result<Connector<PgConnectOptions>, InvalidUrl> {
         let Endpoint { host, port, user, database, .. } = &self.endpoint;
         let mut url = self.driver_url();
 
@@ -143,14 +146,26 @@ impl ServerUrl {
         if tls.trusts_only_system {
             options = options.ssl_root_cert_from_pem(Vec::new());
         }
+
+        let relay = self.relay(tls)?;
+        if let Some(Relay { address, identity, .. }) = &relay {
+            options = options
+                .hostaddr(address.ip())
+                .port(address.port())
+                .ssl_mode(PgSslMode::Require)
+                .ssl_client_cert_from_pem(&identity.certificate)
+                .ssl_client_key_from_pem(&identity.key);
+        }
         // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
-        Ok(options.extra_float_digits(None))
+        Ok(Connector { options: options.extra_float_digits(None), relay })
     }
 
-    /// Returns the options for one connection to MySQL or MariaDB. Reusing them would keep the
-    /// certificates from being read again.
+    /// Prepares one connection to MySQL or MariaDB, with the current certificates.
     #[cfg(feature = "mysql")]
-    pub fn mysql(&self, password: Option<&str>) -> Result<MySqlConnectOptions, InvalidUrl> {
+    pub fn mysql(
+        &self,
+        password: Option<&str>,
+    ) -> Result<Connector<MySqlConnectOptions>, InvalidUrl> {
         let Endpoint { host, port, user, database, .. } = &self.endpoint;
         let options = MySqlConnectOptions::from_url(&self.driver_url());
         let mut options = options.map_err(invalid)?.port(*port).username(user).database(database);
@@ -168,7 +183,18 @@ impl ServerUrl {
             options = options.password(password);
         }
         let tls = self.prepare_tls(password.is_some())?;
-        Ok(options.ssl_mode(tls.mode.parse().map_err(invalid)?))
+        options = options.ssl_mode(tls.mode.parse().map_err(invalid)?);
+
+        let relay = self.relay(tls)?;
+        if let Some(Relay { address, identity, .. }) = &relay {
+            options = options
+                .host(&address.ip().to_string())
+                .port(address.port())
+                .ssl_mode(MySqlSslMode::Required)
+                .ssl_client_cert_from_pem(&identity.certificate)
+                .ssl_client_key_from_pem(&identity.key);
+        }
+        Ok(Connector { options, relay })
     }
 
     /// Returns the parameters in the form that the driver takes, and reports those that it ignores.
@@ -184,12 +210,16 @@ impl ServerUrl {
     fn prepare_tls(&self, has_password: bool) -> Result<&Tls, InvalidUrl> {
         let tls = if has_password { &self.tls_with_password } else { &self.tls };
         tls.check_files()?;
-        if let Some(warning) = &tls.warning
-            && is_first_warning(&self.address)
-        {
-            tracing::warn!(target: "lamport_seq::tls", host = self.endpoint.host, "{warning}");
-        }
         Ok(tls)
+    }
+
+    /// Starts a relay if a TCP connection may trust only the CA in `tls`.
+    fn relay(&self, tls: &Tls) -> Result<Option<Relay>, InvalidUrl> {
+        let name = self.parameters.get("tls-sni-servername");
+        let Some(server) = self.endpoint.tcp_server(name) else { return Ok(None) };
+        let Some(trust) = tls.private_trust()? else { return Ok(None) };
+        let relay = Relay::bind(server, &trust);
+        relay.map(Some).map_err(|error| invalid(format!("cannot set up TLS: {error}")))
     }
 
     fn warn_about_ignored_parameters(&self) {

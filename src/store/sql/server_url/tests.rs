@@ -77,9 +77,9 @@ fn password_beyond_loopback_needs_a_verified_server_or_an_explicit_mode() {
     let mode = |url: &str, password| {
         let server = parse(url).unwrap();
         if url.starts_with("mysql") {
-            format!("{:?}", server.mysql(password).unwrap().get_ssl_mode())
+            format!("{:?}", server.mysql(password).unwrap().options.get_ssl_mode())
         } else {
-            format!("{:?}", server.postgres(password).unwrap().get_ssl_mode())
+            format!("{:?}", server.postgres(password).unwrap().options.get_ssl_mode())
         }
     };
     for (url, expected) in [
@@ -238,9 +238,9 @@ proptest! {
         let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
         let rest = format!("//{}:secret@db1/{}", encode(&user), encode(&name));
 
-        let options = parse(&format!("postgres:{rest}")).unwrap().postgres(None).unwrap();
+        let options = parse(&format!("postgres:{rest}")).unwrap().postgres(None).unwrap().options;
         prop_assert_eq!((options.get_username(), options.get_database()), (&*user, Some(&*name)));
-        let options = parse(&format!("mysql:{rest}")).unwrap().mysql(None).unwrap();
+        let options = parse(&format!("mysql:{rest}")).unwrap().mysql(None).unwrap().options;
         prop_assert_eq!((options.get_username(), options.get_database()), (&*user, Some(&*name)));
     }
 
@@ -251,24 +251,4 @@ proptest! {
         let shown = parse(&url).map_or_else(|why| why.to_string(), |url| url.location);
         prop_assert!(!shown.contains("secret"), "{shown}");
     }
-}
-
-#[test]
-fn private_ca_causes_a_warning_unless_the_host_name_is_verified() {
-    for (url, warns) in [
-        ("postgres://db1/shop?sslrootcert=ca.pem", false),
-        ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=require", true),
-        ("postgres://db1/shop?sslrootcert=ca.pem&sslmode=verify-full", false),
-        ("postgres://db1/shop?sslrootcert=system", false),
-        ("postgres://db1/shop?sslmode=require", false),
-        ("mysql://db1/shop?ssl-ca=ca.pem&ssl-mode=VERIFY_CA", true),
-        ("mysql://db1/shop?ssl-ca=ca.pem&ssl-mode=VERIFY_IDENTITY", false),
-    ] {
-        assert_eq!(parse(url).unwrap().tls.warning.is_some(), warns, "{url}");
-    }
-
-    let environment = |name: &str| (name == "PGSSLROOTCERT").then(|| "ca.pem".to_owned());
-    assert!(
-        ServerUrl::parse_in("postgres://db1/shop", &environment).unwrap().tls.warning.is_some()
-    );
 }

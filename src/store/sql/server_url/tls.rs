@@ -2,9 +2,10 @@
 //!
 //! Unless the user has chosen a mode, a password leaves this host only for a verified server.
 
-use std::{fs, io};
+use std::fs;
 
 use super::{Environment, InvalidUrl, Parameters, invalid};
+use crate::store::sql::relay::{Identity, Trust};
 use crate::text::{SqlUrl, read_pem};
 
 /// Parts of the names and values with which other drivers ask for TLS.
@@ -13,20 +14,6 @@ const TLS_WORDS: [&str; 8] =
 /// Values with which a parameter demands nothing.
 const OPTIONAL: [&str; 10] =
     ["0", "false", "no", "off", "none", "disable", "disabled", "allow", "prefer", "preferred"];
-
-/// A file that a TLS connection can read.
-struct FileSetting {
-    parameter: &'static str,
-    variable: &'static str,
-    /// The name of the file in messages.
-    description: &'static str,
-}
-
-const FILES: [FileSetting; 3] = [
-    FileSetting { parameter: "ssl-ca", variable: "PGSSLROOTCERT", description: "CA file" },
-    FileSetting { parameter: "sslcert", variable: "PGSSLCERT", description: "client certificate" },
-    FileSetting { parameter: "sslkey", variable: "PGSSLKEY", description: "client key" },
-];
 
 /// What a connection guarantees, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,10 +59,12 @@ pub(super) struct Tls {
     /// Whether the CA file is given as `system`, which is not a path.
     #[cfg(feature = "postgres")]
     pub(super) trusts_only_system: bool,
-    /// Set if a CA is named, but any server with a publicly signed certificate would be accepted.
-    pub(super) warning: Option<String>,
-    /// The description and the path of each file that a connection reads.
-    files: Vec<(&'static str, String)>,
+    /// Whether the server's certificate must be that of its host.
+    verifies_name: bool,
+    /// Each of these is a path or the contents of a file, and is `None` if the mode ignores it.
+    ca: Option<String>,
+    certificate: Option<String>,
+    key: Option<String>,
 }
 
 impl Tls {
@@ -103,58 +92,67 @@ impl Tls {
         }
         check_demands(url, parameters, mode)?;
 
-        let mut files = Vec::new();
-        for FileSetting { parameter, variable, description } in FILES {
-            let Some(value) = setting(parameter, variable) else { continue };
-
-            // Instead of a path, a setting may hold the word `system` or the file's contents.
-            let is_system = parameter == "ssl-ca" && trusts_only_system;
-            let is_path = !is_system && !value.contains("-----BEGIN");
-            if is_path && mode >= Mode::Required {
-                files.push((description, value));
-            }
-        }
-
-        // The driver adds the CA to the system's roots, so only the host name excludes strangers.
-        let accepts_others = ca.is_some() && !matches!(mode, Mode::Disabled | Mode::VerifyFull);
-
+        let file = |name, variable| setting(name, variable).filter(|_| mode >= Mode::Required);
         Ok(Self {
             mode: mode.name(url),
             #[cfg(feature = "postgres")]
             trusts_only_system,
-            warning: accepts_others.then(|| other_certificates_warning(url)),
-            files,
+            verifies_name: mode == Mode::VerifyFull,
+            ca: file("ssl-ca", "PGSSLROOTCERT").filter(|_| !trusts_only_system),
+            certificate: file("sslcert", "PGSSLCERT"),
+            key: file("sslkey", "PGSSLKEY"),
         })
     }
 
     /// Fails if a file cannot be read or is too large. The driver would report a network error
     /// without its name, or run out of memory.
     pub(super) fn check_files(&self) -> Result<(), InvalidUrl> {
-        for (description, path) in &self.files {
-            check_readable(path).map_err(|error| {
-                invalid(format!("cannot read the {description} {}: {error}", path.escape_debug()))
-            })?;
+        for (description, setting) in self.files() {
+            // A pipe can be read only once.
+            let is_special =
+                |path: &str| fs::metadata(path).is_ok_and(|it| !it.is_file() && !it.is_dir());
+            if let Some(setting) = setting.filter(|path| !is_special(path)) {
+                read(description, setting)?;
+            }
         }
         Ok(())
     }
-}
 
-fn other_certificates_warning(url: SqlUrl<'_>) -> String {
-    let parameter = if url.is_mysql() { "ssl-mode" } else { "sslmode" };
-    format!(
-        "a CA file is set for the SQL server, but a publicly signed certificate for any host is \
-         accepted too; to verify the host name, use `{parameter}={}` in the URL",
-        Mode::VerifyFull.name(url)
-    )
-}
+    /// Reads the certificates if a CA is named. It is then the only one that may be trusted.
+    pub(super) fn private_trust(&self) -> Result<Option<Trust>, InvalidUrl> {
+        if self.ca.is_none() {
+            return Ok(None);
+        }
 
-fn check_readable(path: &str) -> io::Result<()> {
-    match fs::metadata(path)? {
-        metadata if metadata.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-        metadata if metadata.is_file() => read_pem(path.as_ref()).map(drop),
-        // Opening a pipe could block.
-        _ => Ok(()),
+        let [ca, certificate, key] = self
+            .files()
+            .map(|(description, setting)| setting.map(|it| read(description, it)).transpose());
+        let client = match (certificate?, key?) {
+            (Some(certificate), Some(key)) => Some(Identity { certificate, key }),
+            (None, None) => None,
+            _ => return Err(invalid("a client certificate needs both `sslcert` and `sslkey`")),
+        };
+        Ok(ca?.map(|ca| Trust { ca, verifies_name: self.verifies_name, client }))
     }
+
+    /// Returns the description and the setting of each file.
+    fn files(&self) -> [(&'static str, Option<&str>); 3] {
+        [
+            ("CA file", self.ca.as_deref()),
+            ("client certificate", self.certificate.as_deref()),
+            ("client key", self.key.as_deref()),
+        ]
+    }
+}
+
+/// Returns the PEM text of a setting, which may hold it instead of a path.
+fn read(description: &str, setting: &str) -> Result<Vec<u8>, InvalidUrl> {
+    if setting.contains("-----BEGIN") {
+        return Ok(setting.into());
+    }
+    read_pem(setting.as_ref()).map_err(|error| {
+        invalid(format!("cannot read the {description} {}: {error}", setting.escape_debug()))
+    })
 }
 
 /// Returns the mode in the URL, or else that in the environment, or else `default`. Unless the URL

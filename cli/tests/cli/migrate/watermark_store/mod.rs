@@ -7,6 +7,8 @@ mod copies;
 mod health;
 mod requests;
 mod schemas;
+#[cfg(target_os = "linux")]
+mod tls;
 #[cfg(unix)]
 mod urls;
 

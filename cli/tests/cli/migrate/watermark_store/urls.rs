@@ -232,26 +232,6 @@ fn missing_and_oversized_files_are_named() {
 }
 
 #[test]
-fn private_ca_without_a_verified_host_name_is_reported_once() {
-    let env = TestEnv::embedded();
-    env.ok(ALLOC);
-    env.write("ca.pem", "");
-    let socket = env.path("missing").display().to_string();
-    for (scheme, fix) in
-        [("postgres", "sslmode=verify-full"), ("mysql", "ssl-mode=VERIFY_IDENTITY")]
-    {
-        let url = format!("{scheme}://shop@/shop?host={socket}&ssl-ca=ca.pem");
-        for command in [&["init", "--watermark-store"][..], &["migrate", "discover", "--source"]] {
-            let output = env.run(&[command, &[&url]].concat());
-            assert_eq!(output.matches(&format!("use `{fix}` in the URL")).count(), 1, "{output}");
-
-            let output = env.run(&[command, &[&format!("{url}&{fix}")]].concat());
-            assert!(!output.contains("publicly signed"), "{output}");
-        }
-    }
-}
-
-#[test]
 fn stray_connection_string_does_not_reveal_its_password() {
     let env = TestEnv::embedded();
     env.ok(ALLOC);
