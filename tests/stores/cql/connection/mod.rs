@@ -68,6 +68,17 @@ async fn password_is_not_sent_to_discovered_nodes_beyond_loopback() {
     wait_until("all nodes are connected", || connected_nodes(&store) == 3).await;
 }
 
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn password_reaches_a_single_node_through_its_port_on_loopback() {
+    let cluster = Cluster::<1>::with_tokens(1).each(|node| {
+        node.needs_login = true;
+        node.change("system.local", "rpc_address", &[0; 4]);
+    });
+    let running = cluster.start().await;
+    assert_eq!(connected_nodes(&running.connect().await.unwrap()), 1);
+}
+
 pub(super) fn connected_nodes(store: &CqlStore) -> usize {
     let state = store.session().get_cluster_state();
     state.get_nodes_info().iter().filter(|node| node.is_connected()).count()
