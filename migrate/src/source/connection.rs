@@ -5,9 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::sql;
 use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlDatabaseError;
-use sqlx::{
-    AssertSqlSafe, ColumnIndex, ConnectOptions, Database, Decode, Executor, Row, Type, raw_sql,
-};
+use sqlx::{AssertSqlSafe, ColumnIndex, Database, Decode, Executor, Row, Type, raw_sql};
 use tokio::time::timeout;
 
 use super::query::UNKNOWN_COLUMN;
@@ -26,10 +24,10 @@ where
     for<'c> &'c mut D::Connection: Executor<'c, Database = D>,
 {
     pub(super) async fn connect(
-        options: &<D::Connection as sqlx::Connection>::Options,
+        server: sql::Connector<<D::Connection as sqlx::Connection>::Options>,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let connection = with_timeout(timeout, options.connect()).await?;
+        let connection = with_timeout(timeout, server.connect()).await?;
         Ok(Self { connection, timeout })
     }
 
@@ -116,7 +114,12 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
         sqlx::Error::Configuration(error) => {
             Error::invalid("invalid source URL").with_source(error)
         }
-        sqlx::Error::Io(_) | sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => {
+        error if sql::is_tls_failure(&error) => {
+            Error::refused("cannot connect to the source with TLS")
+                .with_source(error)
+                .with_hint(format!("nothing was changed: {}", sql::TLS_HINT))
+        }
+        sqlx::Error::Io(_) | sqlx::Error::Protocol(_) => {
             unavailable("the connection to the source failed").with_source(error)
         }
         error => Error::refused("unexpected response from the source").with_source(error),
