@@ -76,7 +76,7 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.data</groupId>
-      <artifactId>spring-data-relational</artifactId>
+      <artifactId>spring-data-jdbc</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -265,6 +265,46 @@ def test_a_strict_sequence_keeps_its_order(project: Project) -> None:
     assert list(map(int, ids.split())) == list(range(1, 11))
 
 
+def declare_versions(project: Project, *options: str) -> None:
+    """Installs django-reversion, whose versions get a sequence with these options."""
+    django_apps = ["django.contrib.auth", "django.contrib.contenttypes"]
+    project.settings["INSTALLED_APPS"] += [*django_apps, "reversion"]
+    project.models += "import reversion; reversion.register(Order)"
+    project.lseq["APPS"] = ["reversion"]
+    project.store.lseq("create", "reversion_revision", "--strict", "--type=int")
+    project.store.lseq("create", "reversion_version", "--type=int", *options)
+
+
+@on("sqlite")
+@pytest.mark.parametrize("options", [(), ("--strict", "--increment=-1")])
+def test_unordered_versions_fail_the_check(project: Project, options: tuple[str, ...]) -> None:
+    declare_versions(project, *options)
+    assert project.check() == ["E010"], project.report
+
+
+@on("sqlite")
+def test_a_strict_sequence_keeps_versions_in_order(project: Project) -> None:
+    declare_versions(project, "--strict")
+    project.migrate()
+    assert project.check() == [], project.report
+
+    servers = [project.server, project.store.serve("--wait", "60s"), project.server]
+    for n, server in enumerate(servers, start=1):
+        project.lseq["URLS"] = [server.url]
+        project.python(f"with reversion.create_revision(): Order(pk=1, n={n}).save()")
+    newest = "reversion.models.Version.objects.get_for_model(Order).first()"
+    assert project.python(f"print({newest}.field_dict['n'])") == "3"
+
+
+@on("sqlite")
+def test_a_declared_field_with_a_database_default_fails_the_check(project: Project) -> None:
+    project.store.lseq("create", "shop_order_number", "--per-key")
+    project.models = ORDER + "    number = NumberField(per='n', db_default=1)"
+    assert project.check() == ["E009"], project.report
+    project.models = ORDER + "    number = NumberField(per='n')"
+    assert project.check() == [], project.report
+
+
 @on("sqlite")
 def test_a_misspelled_setting_is_reported(project: Project) -> None:
     project.lseq |= {"APPS": ["shops"], "EXCLUDED_TABLES": ["shop.Order"]}

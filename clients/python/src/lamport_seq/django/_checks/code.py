@@ -37,7 +37,7 @@ def check_code() -> Iterator[CheckMessage]:
                 "Declare that model instead.",
             )
         elif column.field.db_default is not NOT_PROVIDED:
-            yield _no_effect(
+            yield _ignored(
                 f"{column.field} is declared, but gets its values from `db_default`",
                 "Remove `db_default`.",
             )
@@ -51,7 +51,7 @@ def check_code() -> Iterator[CheckMessage]:
 
 def _check_setting() -> Iterator[CheckMessage]:
     if names("APPS") and not is_installed():
-        yield _no_effect('LSEQ["APPS"] has no effect', f'Add "{APP}" to INSTALLED_APPS.')
+        yield _ignored('LSEQ["APPS"] has no effect', f'Add "{APP}" to INSTALLED_APPS.')
     for label in names("APPS"):
         if label != "*" and label not in apps.app_configs:
             yield _no_effect(
@@ -67,5 +67,11 @@ def _check_setting() -> Iterator[CheckMessage]:
             )
 
 
+def _ignored(message: str, hint: str) -> Error:
+    """Reports a declared field that is certain to get its values from the database instead."""
+    return Error(message, hint=hint, id="lseq.E009")
+
+
 def _no_effect(message: str, hint: str) -> checks.Warning:
+    """Reports a declaration that may be meant for another deployment of the same code."""
     return checks.Warning(message, hint=hint, id="lseq.W007")

@@ -14,9 +14,12 @@ from ..._errors import NotFound
 from ..._protocol import State
 from .._catalog import BIGINT, INT, SMALLINT, Counter, Table, query, remove_counter_sql
 from .._declarations import Column, all_columns
-from .._settings import KEEP_COUNTER, MANUAL, client
+from .._settings import DOCS, KEEP_COUNTER, MANUAL, client
 from .behind import ids_behind, is_fenced, numbers_behind
 from .database import Database, is_read_only
+
+# django-reversion takes the row with the largest key for the newest version of an object.
+_VERSIONS = "reversion.Version"
 
 
 def check_declared(column: Column, database: Database) -> Iterator[checks.CheckMessage]:
@@ -132,7 +135,17 @@ def _check_triggers(
     return None
 
 
-def _check_order(column: Column, state: State | None) -> Iterator[checks.Warning]:
+def _check_order(column: Column, state: State | None) -> Iterator[checks.CheckMessage]:
+    if column.model._meta.label == _VERSIONS and state and not state.dropped:
+        if not state.strict or state.increment < 0:
+            yield checks.Error(
+                "django-reversion would return an old version as the newest one, because the "
+                f"sequence {column.sequence!r} is not both strict and ascending",
+                hint=f"Replace that sequence: {DOCS}/reference/deployment-check.md#revisions",
+                obj=column.model,
+                id="lseq.E010",
+            )
+        return
     if column.per or (state and state.strict) or not (model := _sorted_by_key(column)):
         return
     remedy = "use a strict sequence"

@@ -65,7 +65,7 @@ class CheckCasesIT extends WithMigration {
     }
 
     private static final Set<String> FAILURES =
-            Set.of("missing", "behind", "two-sequences", "undeclared", "open-counter");
+            Set.of("missing", "behind", "two-sequences", "undeclared", "open-counter", "ignored");
 
     static Stream<Arguments> cases() throws IOException {
         return Files.readAllLines(Path.of(TestStore.variable("LSEQ_CHECK_CASES"))).stream()

@@ -33,7 +33,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.UUID;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
@@ -41,9 +40,6 @@ import org.hibernate.SessionFactory;
 import org.hibernate.annotations.SQLRestriction;
 import org.hibernate.cfg.Configuration;
 import org.hibernate.envers.Audited;
-import org.hibernate.envers.RevisionEntity;
-import org.hibernate.envers.RevisionNumber;
-import org.hibernate.envers.RevisionTimestamp;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
@@ -55,7 +51,6 @@ import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
-import org.springframework.data.relational.core.mapping.RelationalMappingContext;
 import org.springframework.data.repository.Repository;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -136,19 +131,17 @@ class JpaIT extends WithServer {
         @EmbeddedId PartKey key = new PartKey();
     }
 
-    @MappedSuperclass
-    static class Revision {
-        @Id @LseqId @RevisionNumber Long id;
-        @RevisionTimestamp long stamp;
+    @Entity(name = "part_usage")
+    static class Usage {
+        @Id String name;
+        PartKey part;
     }
 
-    @Entity(name = "buffered_revision")
-    @RevisionEntity
-    static class BufferedRevision extends Revision {}
-
-    @Entity(name = "strict_revision")
-    @RevisionEntity
-    static class StrictRevision extends Revision {}
+    @Entity(name = "numbered")
+    static class Numbered {
+        @Id String name;
+        @LseqId Long number;
+    }
 
     @Entity(name = "post")
     static class Post extends Row {}
@@ -373,21 +366,6 @@ class JpaIT extends WithServer {
     }
 
     @Test
-    void revisionsNeedAStrictSequenceWhichIsNotBuffered(CapturedOutput output) throws IOException {
-        store.run("create", "buffered_revision");
-        applicationWith(BufferedRevision.class)
-                .run(context -> assertNull(context.getStartupFailure()));
-        store.run("create", "strict_revision", "--strict");
-        applicationWith(StrictRevision.class).run(context -> {
-            var factory = context.getBean(EntityManagerFactory.class);
-            assertEquals(1L, persist(factory, new StrictRevision()));
-            store.run("alloc", "strict_revision");
-            assertEquals(3L, persist(factory, new StrictRevision()));
-        });
-        assertThat(output).contains("BufferedRevision, sorts").doesNotContain("StrictRevision,");
-    }
-
-    @Test
     void sortingByTheKeyIsReportedBeforeTheSequenceExists(CapturedOutput output) {
         assertRefused(applicationWith(Post.class, Blog.class), "[missing]");
         applicationWith(Post.class)
@@ -399,12 +377,14 @@ class JpaIT extends WithServer {
     }
 
     @Test
-    void anEntityOfSpringDataJdbcIsReported(CapturedOutput output) {
-        var jdbc = new RelationalMappingContext();
-        jdbc.setInitialEntitySet(Set.of(Plain.class));
-        application().withBean(RelationalMappingContext.class, () -> jdbc)
-                .run(context -> assertNull(context.getStartupFailure()));
-        assertThat(output).contains("no effect on keys.JpaIT$Plain.id");
+    void anAnnotationBesideTheKeyPreventsStartup() {
+        assertRefused(applicationWith(Numbered.class), "[ignored] @LseqId has no effect on");
+    }
+
+    @Test
+    void anEmbeddedCopyOfAKeyCausesOnlyAWarning(CapturedOutput output) {
+        applicationWith(Usage.class).run(context -> assertNull(context.getStartupFailure()));
+        assertThat(output).contains("[no-effect] @LseqId has no effect on keys.JpaIT$PartKey.id");
     }
 
     @Test

@@ -17,12 +17,18 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 abstract class WithServer {
     static TestStore store;
     static String url;
+    private static Path password;
 
     @BeforeAll
     static void serve(@TempDir Path directory) throws IOException {
         store = TestStore.sqlite(directory);
-        Path password = Files.writeString(directory.resolve("password"), "secret");
-        url = store.serve("--password-file", password.toString()).url();
+        password = Files.writeString(directory.resolve("password"), "secret");
+        url = serveAnother();
+    }
+
+    /** Starts a server of the same store, and returns its URL. */
+    static String serveAnother() throws IOException {
+        return store.serve("--password-file", password.toString()).url();
     }
 
     @AfterAll

@@ -13,6 +13,7 @@ import org.springframework.util.ClassUtils;
 
 /** Reports each {@link LseqId} that neither JPA nor Spring Data Cassandra fills. */
 record AnnotationCheck(ApplicationContext context, Declarations declarations, Report report) {
+    private static final String JPA = "jakarta.persistence.";
     private static final String SPRING_DATA = "org.springframework.data.";
     private static final String CASSANDRA = SPRING_DATA + "cassandra.";
 
@@ -23,15 +24,32 @@ record AnnotationCheck(ApplicationContext context, Declarations declarations, Re
         types.addAll(scan());
         for (Class<?> type : types) {
             for (String property : Members.annotated(type, LseqId.class.getName())) {
-                if (!declarations.isFilled(type, property)
-                        && !mayBeFilledElsewhere(type, property, unsupported)) {
-                    report.warn("no-effect", "@LseqId has no effect on " + type.getName() + "."
-                            + property + ", because it fills only JPA keys and Spring Data"
-                            + " Cassandra columns; in JPA, put it beside @Id, or else remove it and"
-                            + " assign the value from IdClient");
+                if (declarations.isFilled(type, property)
+                        || mayBeFilledElsewhere(type, property, unsupported)) {
+                    continue;
+                }
+                String message = "@LseqId has no effect on " + type.getName() + "." + property
+                        + ", because it fills only JPA keys and Spring Data Cassandra columns; in"
+                        + " JPA, put it beside @Id, or else remove it and assign the value from"
+                        + " IdClient: " + Report.GUIDES + "java.md#other-spring-data-modules";
+                if (isStoredWithoutId(type, property, unsupported)) {
+                    report.fail("ignored", message);
+                } else {
+                    report.warn("no-effect", message);
                 }
             }
         }
+    }
+
+    /** Any other class may only carry a copy of an ID that an entity has received. */
+    private boolean isStoredWithoutId(Class<?> type, String property, Set<Class<?>> unsupported) {
+        if (declarations.mapped().contains(type)) {
+            return !Members.has(type, JPA + "Embeddable");
+        }
+        // A JDBC or R2DBC template maps a class on first use, so its context may not list it yet.
+        boolean isRelational = isPresent(SPRING_DATA + "relational.core.mapping.Table")
+                && Members.annotated(type, SPRING_DATA + "annotation.Id").contains(property);
+        return (unsupported.contains(type) || isRelational) && !Members.has(type, JPA);
     }
 
     /** A test slice omits frameworks, and a Cassandra template maps any class on first use. */
@@ -43,7 +61,7 @@ record AnnotationCheck(ApplicationContext context, Declarations declarations, Re
         }
         return !declarations.mapped().contains(type)
                 && !unsupported.contains(type)
-                && (Members.has(type, "jakarta.persistence.")
+                && (Members.has(type, JPA)
                         || isPresent(CASSANDRA + "core.CassandraOperations"));
     }
 

@@ -135,10 +135,7 @@ final class JpaCheck {
             return;
         }
         Optional<State> state = checkTable(ids, ownTable(column), key);
-        // Strictness is chosen before the sequence exists, so the fake and a missing one warn too.
-        if (state.filter(known -> known.definition().strict()).isEmpty()) {
-            new OrderCheck(context, report, column, key.sequence()).run();
-        }
+        new OrderCheck(context, report, column, key.sequence()).run(state.map(State::definition));
         List<Table> others = new ArrayList<>();
         if (state.isPresent()) {
             readCatalog(report, catalog -> others.addAll(otherTables(ids, catalog, column)));

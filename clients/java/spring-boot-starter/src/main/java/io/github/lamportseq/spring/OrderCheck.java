@@ -1,9 +1,11 @@
 package io.github.lamportseq.spring;
 
+import io.github.lamportseq.Definition;
 import io.github.lamportseq.internal.KeyColumn;
 import jakarta.persistence.OrderBy;
 import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.Method;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.hibernate.annotations.SQLOrder;
@@ -15,21 +17,38 @@ import org.springframework.data.repository.Repository;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.StringUtils;
 
-/** Finds code that relies on the order of a key whose sequence is not known to be strict. */
+/** Finds code that relies on the order of a key whose sequence may not provide it. */
 record OrderCheck(ApplicationContext context, Report report, KeyColumn column, String sequence) {
     private static final String GUIDE = Report.GUIDES + "java.md#order";
 
-    void run() {
+    /** The definition is empty if the sequence does not exist, or if the client is a fake. */
+    void run(Optional<Definition> definition) {
         Class<?> entity = column.entity().getMappedClass();
         if (Members.annotated(entity, "org.hibernate.envers.RevisionNumber")
                 .contains(column.property())) {
-            warn("Envers, through " + entity.getName() + ",");
+            checkRevisions(entity, definition);
+        }
+        // Strictness is chosen before the sequence exists, so the fake and a missing one warn too.
+        if (definition.filter(Definition::strict).isPresent()) {
+            return;
         }
         column.entity().getFactory().getMappingMetamodel().forEachCollectionDescriptor(collection ->
                 checkCollection(collection.getRole(), collection.getAttributeMapping()));
         String repository = "org.springframework.data.repository.Repository";
         if (ClassUtils.isPresent(repository, context.getClassLoader())) {
             checkRepositories(entity);
+        }
+    }
+
+    /** Envers takes the revision with the largest number for the current state of an entity. */
+    private void checkRevisions(Class<?> entity, Optional<Definition> definition) {
+        if (definition.isEmpty()) {
+            warn("Envers, through " + entity.getName() + ",");
+        } else if (!definition.get().strict() || definition.get().increment() < 0) {
+            report.fail("revisions", "Envers would return an old revision as the current one,"
+                    + " because " + entity.getName() + " takes its numbers from `" + sequence
+                    + "`, which is not both strict and ascending; replace that sequence: "
+                    + Report.DOCS + "reference/deployment-check.md#revisions");
         }
     }
 

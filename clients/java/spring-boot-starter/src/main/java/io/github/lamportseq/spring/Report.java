@@ -11,7 +11,7 @@ import org.apache.commons.logging.LogFactory;
 
 /**
  * Collects what the deployment check finds, under the rules of its page in the manual. A failure
- * needs evidence of a collision or of a failing insert. Anything less is a warning.
+ * needs evidence of a collision, a wrong result or a failing insert. Anything less is a warning.
  */
 record Report(
         Set<Finding> findings,
