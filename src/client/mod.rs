@@ -40,7 +40,8 @@ const CLOSE_BATCH: usize = 100;
 /// it panics, it is restarted, and the sequences are [degraded](crate::State::Degraded) for a
 /// minute.
 ///
-/// Create one client for each process, after any fork.
+/// Create one client for each process. In a process that has inherited a client through `fork`,
+/// calls fail with [`Error::Forked`].
 ///
 /// # Examples
 ///
@@ -133,6 +134,11 @@ impl Client {
     /// Call this after the last request. Without it, IDs are still unique, but `lseq explain`
     /// cannot account for those that were buffered.
     pub async fn shutdown(&self) {
+        // The sequences and the queued records of an inherited client belong to the parent process.
+        if self.store.creator().is_ancestor() {
+            return;
+        }
+
         let end = Instant::now() + FLUSH_TIMEOUT;
         let flush = || self.store.flush_records(end.saturating_duration_since(Instant::now()));
 

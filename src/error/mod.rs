@@ -26,6 +26,10 @@ pub(crate) const CONTENTION_HINT: &str = "retrying is safe, and a longer timeout
     clients. To avoid the contention, let one command reserve for all workers with --range and \
     --workers, use the ID server, or reserve larger blocks";
 
+/// The advice for a process that has inherited a client or a connection.
+pub(crate) const FORK_HINT: &str =
+    "fork first, and then connect and open the sequences in each process";
+
 /// The error type of this crate.
 ///
 /// Retrying a failed call never causes a duplicate ID. Two independent predicates describe a
@@ -199,6 +203,10 @@ pub enum Error {
         /// The sequence's name.
         sequence: SequenceName,
     },
+    /// The client or sequence was inherited from the parent process through `fork`, and only the
+    /// parent may use it. Nothing was changed.
+    #[error("a forked process cannot use the client of its parent, so nothing was changed")]
+    Forked,
     /// The operating system's random source failed. Nothing was changed.
     #[error("failed to generate an attempt UUID: {0}")]
     NoEntropy(String),
@@ -483,6 +491,7 @@ impl Error {
 
             Self::InvalidSetting { hint, .. } => hint.clone()?,
             Self::Stopped(stop) => stop.hint(),
+            Self::Forked => FORK_HINT.to_owned(),
             Self::Contended { .. } => CONTENTION_HINT.to_owned(),
             Self::Recovering { .. } => "try again; if this lasts, read the log".to_owned(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {

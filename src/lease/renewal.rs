@@ -167,7 +167,8 @@ impl Grant {
     fn begin_release(
         self: &Arc<Self>,
     ) -> Option<(Instant, impl Future<Output = Result<(), Error>> + Send + use<>)> {
-        if self.is_released.swap(true, Ordering::Relaxed) {
+        // A forked process must not release the lease that its parent still holds.
+        if self.store.creator().is_ancestor() || self.is_released.swap(true, Ordering::Relaxed) {
             return None;
         }
 

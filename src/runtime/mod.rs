@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub mod concurrent;
 mod deadline;
 mod erased;
+mod fork;
 mod lock;
 pub(crate) mod process;
 pub(crate) mod rng;
@@ -25,6 +26,7 @@ pub(crate) use self::backoff::Backoff;
 pub(crate) use self::clock::{Clock, OsClock, sleep_interval};
 pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
 pub(crate) use self::erased::Erased;
+pub(crate) use self::fork::Creator;
 pub use self::lock::lock;
 pub(crate) use self::rng::{ClientRng, Entropy, OsEntropy, Tag};
 pub use self::tasks::{Start, TaskFailure, Tasks};
@@ -123,9 +125,28 @@ pub(crate) async fn in_background<T>(mut future: BoxFuture<'_, T>) -> T {
     .await
 }
 
+/// Returns the runtime of this process's background thread, and starts the thread if necessary.
 fn background() -> &'static Handle {
-    static BACKGROUND: OnceLock<Handle> = OnceLock::new();
-    BACKGROUND.get_or_init(|| {
+    static FIRST: OnceLock<Background> = OnceLock::new();
+
+    let mut background = FIRST.get_or_init(Background::start);
+    while background.creator.is_ancestor() {
+        background = background.in_child.get_or_init(|| Box::new(Background::start()));
+    }
+    &background.runtime
+}
+
+/// The library's background thread.
+struct Background {
+    runtime: Handle,
+    creator: Creator,
+    /// The thread of a forked process, in which this one does not exist. Replacing this value
+    /// instead would need a lock, which another thread could be holding during the fork.
+    in_child: OnceLock<Box<Self>>,
+}
+
+impl Background {
+    fn start() -> Self {
         let (sender, receiver) = mpsc::sync_channel(1);
         let run = move || {
             let runtime = Builder::new_current_thread().enable_all().build();
@@ -139,9 +160,10 @@ fn background() -> &'static Handle {
         };
 
         let thread = thread::Builder::new().name("lamport-seq".to_owned()).spawn(run);
-        match thread.map(|_| receiver.recv()) {
+        let runtime = match thread.map(|_| receiver.recv()) {
             Ok(Ok(Ok(handle))) => handle,
             failure => panic!("failed to start the background runtime: {failure:?}"),
-        }
-    })
+        };
+        Self { runtime, creator: Creator::this_process(), in_child: OnceLock::new() }
+    }
 }

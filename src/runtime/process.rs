@@ -15,15 +15,16 @@ pub(crate) fn host() -> String {
 }
 
 /// Returns the host, process ID and program name, as in `web-1 (process 4711, shop)`.
-pub(crate) fn client() -> &'static str {
-    static CLIENT: LazyLock<String> = LazyLock::new(|| {
+pub(crate) fn client() -> String {
+    static HOST: LazyLock<String> = LazyLock::new(host);
+    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
         let program = std::env::current_exe().ok();
         let program = program.as_deref().and_then(std::path::Path::file_stem);
         let program = program.map(|name| format!(", {}", name.to_string_lossy().escape_debug()));
-        let number = std::process::id();
-        format!("{} (process {number}{})", host(), program.unwrap_or_default())
+        program.unwrap_or_default()
     });
-    &CLIENT
+    // The process ID is not cached, because a fork changes it.
+    format!("{} (process {}{})", *HOST, std::process::id(), *PROGRAM)
 }
 
 /// Like [`client`], for the writes of an automatic recovery.

@@ -104,6 +104,8 @@ impl SequenceBuilder {
         &self,
         open: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
+        self.store.creator().check()?;
+
         let (Some(supervisor), Ok(name)) = (&self.supervisor, &self.name) else {
             return open.await;
         };

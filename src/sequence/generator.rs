@@ -22,7 +22,7 @@ use super::supervisor::{Successor, Supervisor};
 use crate::error::Error;
 use crate::protocol::Protocol;
 use crate::recording::Recorded;
-use crate::runtime::{self, BoxFuture, lock};
+use crate::runtime::{self, BoxFuture, Creator, lock};
 use crate::store::{RecordKind, Row};
 use crate::values::LamportTimestamp;
 
@@ -69,6 +69,8 @@ pub(crate) struct Generator {
     pub(crate) policy: Policy,
     /// S15: nothing is buffered, and each ID goes to the caller that it was reserved for.
     is_strict: bool,
+    /// A forked process has a copy of the buffer, but only the creator may issue its IDs.
+    pub(super) creator: Creator,
     buffer: Buffer,
     tracker: Mutex<DemandTracker>,
     pub(crate) in_flight: Arc<InFlight>,
@@ -99,6 +101,7 @@ impl Generator {
 
         let metrics = Metrics::new(&protocol, policy.is_labeled);
         Self {
+            creator: protocol.handle.creator().clone(),
             protocol,
             policy,
             is_strict,
@@ -117,7 +120,7 @@ impl Generator {
     #[inline]
     pub(crate) fn next(&self) -> Option<i64> {
         // Recording needs the lock to keep events in order.
-        if self.protocol.recording.is_on() {
+        if self.protocol.recording.is_on() || self.creator.is_ancestor() {
             return None;
         }
         // S5, S14: every event that invalidates the published IDs starts a new generation.
@@ -139,7 +142,7 @@ impl Generator {
     /// recording is off.
     pub(super) fn next_recorded(&self, began: u64) -> Option<i64> {
         let recording = &self.protocol.recording;
-        if !recording.is_on() {
+        if !recording.is_on() || self.creator.is_ancestor() {
             return None;
         }
 
@@ -188,8 +191,10 @@ impl Generator {
         Err(TryNextError::Empty)
     }
 
-    /// Locks the buffer for issuing IDs. Fails if the generator is stopped (S5) or closed.
+    /// Locks the buffer for issuing IDs. Fails if the generator is stopped (S5) or closed, or if
+    /// this process has inherited it.
     pub(crate) fn lock(&self) -> Result<BufferGuard<'_>, Error> {
+        self.creator.check()?;
         let mut buffer = self.buffer.lock();
         let state = &self.protocol.state;
         // Callers take IDs without this lock for as long as the state's generation stays the same.
@@ -234,6 +239,11 @@ impl Generator {
     }
 
     pub(crate) fn close(&self) {
+        // The parent still issues these IDs, so they must not be recorded as burned.
+        if self.creator.is_ancestor() {
+            return;
+        }
+
         self.closed.store(true, Ordering::Release);
         let mut buffer = self.buffer.lock();
         buffer.burn_all(RecordKind::Closed);
@@ -297,6 +307,10 @@ impl Generator {
 
 impl Drop for Generator {
     fn drop(&mut self) {
+        if self.creator.is_ancestor() {
+            return;
+        }
+
         // Report the IDs issued since the last reservation.
         self.metrics.report(self.statistics(), self.remaining());
         self.buffer.lock().burn_all(RecordKind::Closed);

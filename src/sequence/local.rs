@@ -8,6 +8,7 @@ use super::generator::{Generator, Shortfall};
 use super::state::TryNextError;
 use crate::error::Error;
 use crate::protocol::handle::SequenceState;
+use crate::runtime::Creator;
 use crate::values::{IdRange, Reservation};
 
 /// A contention-free handle for one task or thread. Created by
@@ -39,6 +40,8 @@ pub struct LocalSequence {
     increment: i64,
     /// The generation in which the batch is valid (S5, S14).
     generation: u64,
+    /// A copy of the generator's, which saves a pointer access for each ID.
+    creator: Creator,
     state: Arc<SequenceState>,
     generator: Arc<Generator>,
     lent: Option<Reservation>,
@@ -73,6 +76,7 @@ impl LocalSequence {
             left: 0,
             increment: generator.known_row().definition().increment_by(),
             generation: 0,
+            creator: generator.creator.clone(),
             state: generator.protocol.state.clone(),
             lent: None,
             batch_size: MIN_BATCH,
@@ -113,7 +117,7 @@ impl LocalSequence {
 
     #[inline]
     fn next(&mut self) -> Option<i64> {
-        if self.generation != self.state.generation() {
+        if self.generation != self.state.generation() || self.creator.is_ancestor() {
             return None;
         }
         self.advance()
@@ -137,7 +141,7 @@ impl LocalSequence {
     }
 
     async fn wait(&mut self) -> Result<i64, Error> {
-        self.generator.ready().await;
+        self.generator.ready().await?;
         self.follow_successor();
         if self.generator.is_strict() {
             return self.generator.next_id().await;
@@ -210,7 +214,9 @@ impl LocalSequence {
 
 impl Drop for LocalSequence {
     fn drop(&mut self) {
-        if let Some(rest) = self.rest() {
+        if let Some(rest) = self.rest()
+            && !self.creator.is_ancestor()
+        {
             self.generator.peek().give_back(rest);
         }
     }

@@ -65,7 +65,8 @@ use crate::values::{Definition, IdRange, LamportTimestamp, SMALL_JUMP, SequenceN
 /// ordered by time unless the sequence is [strict](crate::DefinitionBuilder::strict).
 ///
 /// IDs still buffered when the last clone is dropped or the process exits are burned, leaving a
-/// gap. **Open sequences after forking**, or both processes will issue the same buffered IDs.
+/// gap. In a process that has inherited the generator through `fork`, calls fail with
+/// [`Error::Forked`].
 ///
 /// # Panics
 ///
@@ -113,8 +114,8 @@ impl Sequence {
     /// - [`Error::TimedOut`] if no ID is available by the deadline. A reservation still in flight
     ///   serves later calls.
     /// - [`Error::Recovering`] while a sequence of a [`Client`](crate::Client) is being recovered.
-    /// - [`Error::Exhausted`], [`Error::Stopped`], [`Error::Closed`] or [`Error::Refused`]:
-    ///   retrying does not help, and nothing was changed.
+    /// - [`Error::Exhausted`], [`Error::Stopped`], [`Error::Closed`], [`Error::Forked`] or
+    ///   [`Error::Refused`]: retrying does not help, and nothing was changed.
     ///
     /// # Cancel safety
     ///
@@ -164,7 +165,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn next_ids(&self, count: u64) -> Result<Vec<IdRange>, Error> {
-        self.generator.ready().await;
+        self.generator.ready().await?;
         self.check_jump(count)?;
         if self.current().is_strict() {
             return if count == 0 { Ok(vec![]) } else { Ok(vec![self.reserve(count).await?]) };
@@ -197,7 +198,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn next_range(&self, count: u64) -> Result<IdRange, Error> {
-        self.generator.ready().await;
+        self.generator.ready().await?;
         self.check_jump(count)?;
 
         // A block is only guaranteed to fit a small jump (S12), because other clients may advance
@@ -259,7 +260,7 @@ impl Sequence {
         if count == 0 {
             return Err(invalid("cannot reserve a range of 0 IDs"));
         }
-        self.generator.ready().await.reserve(count).await
+        self.generator.ready().await?.reserve(count).await
     }
 
     /// Returns the next ID, blocking the current thread if none is buffered.
@@ -300,6 +301,8 @@ impl Sequence {
     /// [`Error::JumpTooFar`] if the distance fails [`check_jump`](Self::check_jump),
     /// [`Error::Stopped`] or [`Error::Closed`]. Nothing was changed.
     pub fn observe(&self, seen: impl Into<LamportTimestamp>) -> Result<(), Error> {
+        self.generator.creator.check()?;
+
         let began = self.current().protocol.recording.now();
         let seen = seen.into();
         let known_row = self.current().known_row();
@@ -363,6 +366,9 @@ impl Sequence {
     /// Returns this generator's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
         let generator = self.current();
+        if generator.creator.is_ancestor() {
+            return State::Closed;
+        }
         if let Err(cause) = generator.protocol.check_stop() {
             return match generator.explain(cause.clone().into()) {
                 Error::Recovering { .. } => State::Recovering,
@@ -398,7 +404,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn warm_up(&self) -> Result<(), Error> {
-        let generator = self.generator.ready().await;
+        let generator = self.generator.ready().await?;
         if generator.is_strict() {
             return generator.lock().map(drop).map_err(|error| generator.classify(error));
         }
@@ -453,7 +459,7 @@ impl Future for NextId<'_> {
         }
 
         let generator = self.generator;
-        let wait = || Box::pin(async move { generator.ready().await.next_id().await }) as _;
+        let wait = || Box::pin(async move { generator.ready().await?.next_id().await }) as _;
         let waiting = self.waiting.get_or_insert_with(wait);
         waiting.as_mut().poll(context)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::error::{Error, Stop};
+use crate::error::{Error, FORK_HINT, Stop};
 use crate::store::StoreError;
 
 /// A generator's counters since it was opened.
@@ -47,6 +47,9 @@ pub enum TryNextError {
     /// The generator was closed.
     #[error("the sequence was closed")]
     Closed,
+    /// The generator was inherited from the parent process. See [`Error::Forked`].
+    #[error("a forked process cannot use a sequence of its parent; {FORK_HINT}")]
+    Forked,
 }
 
 impl TryNextError {
@@ -55,6 +58,7 @@ impl TryNextError {
         match error {
             Error::Stopped(stop) => Self::Stopped(stop),
             Error::Recovering { .. } => Self::Empty,
+            Error::Forked => Self::Forked,
             _ => Self::Closed,
         }
     }
@@ -81,7 +85,7 @@ pub enum State {
         /// The details of the stop.
         cause: Arc<Stop>,
     },
-    /// The generator was closed.
+    /// The generator was closed, or this process has inherited it through `fork`.
     Closed,
     /// A sequence of a [`Client`](crate::Client) has lost writes, and will continue without an
     /// operator.

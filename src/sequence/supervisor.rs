@@ -130,8 +130,11 @@ impl Generator {
         current
     }
 
-    /// Like [`current`](Self::current), but waits for a successor that is being opened.
-    pub(super) async fn ready(self: &Arc<Self>) -> &Arc<Self> {
+    /// Like [`current`](Self::current), but waits for a successor that is being opened. Fails if
+    /// this process has inherited the generator.
+    pub(super) async fn ready(self: &Arc<Self>) -> Result<&Arc<Self>, Error> {
+        self.creator.check()?;
+
         let mut deadline = None;
         while self.current().awaits_successor() {
             // Most calls never get here, and need not read the clock.
@@ -141,7 +144,7 @@ impl Generator {
             }
             sleep(PAUSE).await;
         }
-        self.current()
+        Ok(self.current())
     }
 
     fn awaits_successor(&self) -> bool {

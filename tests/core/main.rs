@@ -12,6 +12,8 @@ mod deadlines;
 mod examples;
 mod fairness;
 mod follow;
+#[cfg(unix)]
+mod forks;
 mod heartbeat;
 mod in_flight;
 mod journal;

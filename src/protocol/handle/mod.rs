@@ -43,7 +43,9 @@ use crate::evidence::{
     Access, Declaration, Locations, WatermarkFailure, WatermarkKind, WatermarkOptions,
     WatermarkOrigin, hidden_cluster,
 };
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed, deadline, lock};
+use crate::runtime::{
+    Backoff, ClientRng, Clock, Creator, OsClock, OsEntropy, Tasks, boxed, deadline, lock,
+};
 use crate::store::{Checked, Nodes, Row, Store, StoreError, StoreFuture, check_wrapped};
 use crate::values::SequenceName;
 
@@ -63,7 +65,7 @@ pub(crate) type IdColumns = Arc<[(SequenceName, String)]>;
 /// Use one handle per store in a process: separate handles are safe, but share no state and so
 /// detect fewer problems.
 #[derive(Clone)]
-pub struct StoreHandle(Arc<Inner>, Task);
+pub struct StoreHandle(Arc<Inner>, Task, Creator);
 
 struct Inner {
     store: Arc<dyn Store>,
@@ -115,9 +117,13 @@ impl StoreHandle {
 
     fn renew(&self, options: WatermarkOptions, columns: IdColumns) -> Self {
         let locations = self.0.locations.renew(options);
-        Self::build(locations, self.clock().clone(), columns, |locations, clock| {
-            self.0.protections.renew(locations, clock)
-        })
+        let mut renewed =
+            Self::build(locations, self.clock().clone(), columns, |locations, clock| {
+                self.0.protections.renew(locations, clock)
+            });
+        // Both handles use the same connections.
+        renewed.2 = self.creator().clone();
+        renewed
     }
 
     pub(crate) fn id_columns(&self) -> &[(SequenceName, String)] {
@@ -173,12 +179,18 @@ impl StoreHandle {
                 clock,
             }),
             Task::new(),
+            Creator::this_process(),
         )
     }
 
     /// Returns the store's URL without credentials.
     pub fn location(&self) -> &str {
         &self.0.location
+    }
+
+    /// Returns the only process that may use this handle's connections.
+    pub(crate) fn creator(&self) -> &Creator {
+        &self.2
     }
 
     pub(crate) fn location_arc(&self) -> &Arc<str> {
@@ -285,6 +297,7 @@ impl StoreHandle {
     /// Validates the store until the first success on this handle (S9, S16).
     #[boxed]
     pub(crate) async fn check(&self, rng: &ClientRng, deadline: Instant) -> Result<(), Error> {
+        self.creator().check()?;
         self.retry_read(rng, deadline, || self.check_once(deadline)).await
     }
 

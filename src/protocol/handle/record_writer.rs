@@ -47,7 +47,7 @@ impl RecordWriter {
         let queue = self.queue.as_ref().filter(|queue| queue.is_enabled())?;
         let client = match Tag::of(after.node).recovery_time() {
             Some(_) => process::recovering_client(),
-            None => process::client().to_owned(),
+            None => process::client(),
         };
 
         let RecordFields { kind, first, given } = fields;

@@ -31,7 +31,7 @@ impl StoreHandle {
 
     /// Starts the task, unless it is running. One that has lost its runtime is started again.
     pub(crate) fn start_background_work(&self, entropy: &Arc<dyn Entropy>) {
-        let Self(_, Task(Some(sender))) = self else { return };
+        let Self(_, Task(Some(sender)), _) = self else { return };
         let mut sender = lock(sender);
         let is_running = !sender.is_closed();
         if is_running {
@@ -40,7 +40,7 @@ impl StoreHandle {
         let (new, dropped) = oneshot::channel();
         *sender = new;
 
-        let store = Self(self.0.clone(), Task(None));
+        let store = Self(self.0.clone(), Task(None), self.creator().clone());
         let entropy = entropy.clone();
         let task = async move {
             let run = |_| store.0.protections.run(store.clone(), entropy.clone());

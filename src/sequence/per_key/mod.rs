@@ -106,6 +106,8 @@ impl PerKeySequence {
     ///   recovered.
     /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
+        self.0.store.creator().check()?;
+
         let key = Key::new(key)?;
         let parent = self.parent();
         if let Some(supervisor) = &self.0.policy.supervisor {
@@ -160,6 +162,10 @@ impl PerKeySequence {
 
     /// Returns the sequence's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
+        if self.0.store.creator().is_ancestor() {
+            return State::Closed;
+        }
+
         let parent = self.parent();
         if let Err(cause) = parent.protocol.state.check() {
             let is_recovering = self.classify(&parent, cause.clone().into()).is_retryable();

@@ -3,6 +3,7 @@
 mod busy_timeout;
 mod database;
 mod failure;
+mod in_use;
 mod introspection;
 mod leases;
 mod mounts;
@@ -25,6 +26,7 @@ use uuid::Uuid;
 use self::busy_timeout::BusyTimeout;
 use self::database::Database;
 use self::failure::Failure;
+pub(super) use self::in_use::InUse;
 use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
@@ -88,6 +90,7 @@ pub struct SqliteStore {
     path: Arc<Path>,
     /// An async mutex, so that waiting for the connection can time out and occupies no thread.
     database: Arc<Mutex<Database>>,
+    in_use: InUse,
 }
 
 impl fmt::Debug for SqliteStore {
@@ -150,6 +153,8 @@ impl SqliteStore {
         transact: Transact,
         work: Work,
     ) -> Result<Erased, StoreError> {
+        self.in_use.check()?;
+
         let late = |what: &str| {
             let message = format!("{} {what}", self.path.display());
             let hint = "increase the timeout or the block size";
@@ -214,10 +219,12 @@ impl SqliteStoreBuilder {
 
         let busy_timeout = BusyTimeout::until(deadline);
         let requested = path.clone();
+        let in_use = InUse::begin()?;
         blocking(deadline, &requested, move || {
             let location = DatabasePath::resolve(&path)?;
             let database = Database::open(&location, create, busy_timeout)?;
-            Ok(SqliteStore { path: location.path.into(), database: Arc::new(Mutex::new(database)) })
+            let database = Arc::new(Mutex::new(database));
+            Ok(SqliteStore { path: location.path.into(), database, in_use })
         })
         .await
     }

@@ -11,20 +11,23 @@ use rusqlite::{Connection, Error, ErrorCode, FileControl, OpenFlags};
 
 use super::files::Files;
 use super::tables;
+use crate::store::sqlite::InUse;
 
 /// A connection that takes part in SQLite's locking, and the files that it has open.
 pub(super) struct Open {
     pub(super) connection: Connection,
     pub(super) files: Files,
+    _in_use: InUse,
 }
 
 impl Open {
     /// Opens the database whose three `files` were just found at `path`.
     pub(super) fn new(path: &Path, files: Files, access: OpenFlags) -> io::Result<Self> {
+        let in_use = InUse::begin().map_err(io::Error::other)?;
         let opened = connect(path, access, "").and_then(|connection| {
             // The first read opens the write-ahead log.
             tables::check_format(&connection)?;
-            Ok(Self { connection, files })
+            Ok(Self { connection, files, _in_use: in_use })
         });
 
         // If the files have changed meanwhile, the result means nothing, and the caller retries.
