@@ -35,6 +35,7 @@ mod independent;
 mod inspect;
 mod instances;
 pub(crate) mod journal;
+mod key_database;
 pub(crate) mod location;
 mod locations;
 mod options;

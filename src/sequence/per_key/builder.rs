@@ -6,8 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::cache::Cache;
-use super::missing_feature::warn_without_sqlite;
-use super::{Inner, PerKeySequence};
+use super::{Inner, PerKeySequence, check_key_database};
 use crate::catalog::protection;
 use crate::error::{Error, invalid};
 use crate::protocol::Parent;
@@ -92,6 +91,7 @@ impl PerKeySequenceBuilder {
         let protocol = options.protocol(deadline).await?;
         let catalog = options.catalog();
         protection::check_declared(&catalog).await?;
+        check_key_database(&protocol, deadline).await?;
 
         if options.create {
             match catalog.create_per_key(protocol.name(), Definition::default()).await {
@@ -102,7 +102,6 @@ impl PerKeySequenceBuilder {
 
         let opening = Parent::open(protocol, deadline);
         let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
-        warn_without_sqlite(&options.store);
 
         Ok(PerKeySequence(Arc::new(Inner {
             store: options.store.clone(),

@@ -2,7 +2,6 @@
 
 mod builder;
 mod cache;
-mod missing_feature;
 
 use std::fmt;
 use std::sync::atomic::Ordering;
@@ -33,9 +32,9 @@ use crate::values::{Definition, Key, SequenceName};
 /// Keys have durable watermarks, like ordinary sequences. A lost write of one key stops the whole
 /// sequence for all clients until it is recovered; see `docs/guides/recovery.md`.
 ///
-/// **Enable the crate's `sqlite` feature unless you use a watermark store.** Without it, a client
-/// cannot read the watermarks of keys that `lseq` keeps on its host, so it can miss lost writes and
-/// repeat numbers. Opening a sequence then logs a warning.
+/// `lseq` keeps a host's watermarks of keys in a SQLite file. If that file exists, a client needs
+/// either the crate's `sqlite` feature or a watermark store, or else calls fail with
+/// [`Error::Refused`].
 ///
 /// # Examples
 ///
@@ -141,6 +140,9 @@ impl PerKeySequence {
 
         let waited = self.0.store.limit_timeout(self.0.policy.timeout);
         let deadline = Instant::now() + waited;
+        // Another process can create the file at any time, so a cached key needs this check too.
+        check_key_database(&parent.protocol, deadline).await?;
+
         let opening =
             slot.generator.get_or_try_init(|| self.open_key(parent, key, slot.floor, deadline));
         // S13: the caller that is opening this key may no longer be polled.
@@ -216,6 +218,17 @@ impl PerKeySequence {
         }
         Ok(Arc::new(generator))
     }
+}
+
+/// Fails if this build would have to ignore evidence of lost writes, because it lacks SQLite.
+async fn check_key_database(parent: &Protocol, deadline: Instant) -> Result<(), Error> {
+    if cfg!(feature = "sqlite") {
+        return Ok(());
+    }
+
+    let Protocol { handle, rng, .. } = parent;
+    let check = || Box::pin(handle.locations().check_no_key_database(deadline)) as _;
+    handle.retry_read::<()>(rng, deadline, check).await
 }
 
 /// Returns `false` if a cached generator must be replaced: it predates a recovery, was closed, or

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 
 use self::call::{blocking, if_exists};
-use super::key_scope::{is_key_scope, list_keys, parent_scope};
+use super::key_scope::{is_key_scope, list_keys};
 use super::log;
 use crate::store::{DurableWatermark, StoreFuture, WatermarkStore};
 use crate::values::SequenceName;
@@ -31,8 +31,8 @@ const KEY_DATABASE: &str = "keys.db";
 /// creates in another user's directory belongs to that user.
 ///
 /// The watermarks of keys share one SQLite database if the `sqlite` feature is enabled. Without it,
-/// each key needs two files, and a database that `lseq` has written is not read, which is logged
-/// once.
+/// each key needs two files, and a database that `lseq` has written cannot be read. A
+/// [`PerKeySequence`](crate::PerKeySequence) then needs a watermark store.
 #[derive(Clone, Debug)]
 pub struct WatermarkDirectory {
     root: PathBuf,
@@ -55,6 +55,18 @@ impl WatermarkDirectory {
         self.root.join(log_file::file_name(scope))
     }
 
+    /// Returns the path of the database for the keys of the sequences in `scope`, if it exists.
+    pub(crate) fn find_key_database(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> StoreFuture<'static, Option<PathBuf>> {
+        // If the directory is inaccessible, reading a key's watermarks reports that.
+        blocking(self.directory(scope).join(KEY_DATABASE), deadline, |path, _| {
+            Ok(path.exists().then(|| path.to_owned()))
+        })
+    }
+
     fn log_path(&self, scope: &str, name: &SequenceName) -> PathBuf {
         log_file::path(&self.directory(scope), name)
     }
@@ -66,14 +78,9 @@ impl WatermarkDirectory {
         name: &SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'static, Vec<DurableWatermark>> {
-        #[cfg(not(feature = "sqlite"))]
-        let database = parent_scope(scope).map(|parent| self.directory(parent).join(KEY_DATABASE));
-
         let path = self.log_path(scope, name);
         let name = name.clone();
         blocking(path, deadline, move |path, _| {
-            #[cfg(not(feature = "sqlite"))]
-            warn_if_unread(database.as_deref());
             Ok(log_file::read(path)?.remove(&name).unwrap_or_default())
         })
     }
@@ -81,21 +88,8 @@ impl WatermarkDirectory {
     /// Returns the database for `scope` if that scope holds keys.
     #[cfg(feature = "sqlite")]
     fn database(&self, scope: &str) -> Option<std::sync::Arc<database::KeyDatabase>> {
-        parent_scope(scope).map(|parent| self.databases.get(self.directory(parent)))
-    }
-}
-
-/// Warns once if other clients keep watermarks in a database that this build cannot read.
-#[cfg(not(feature = "sqlite"))]
-fn warn_if_unread(database: Option<&std::path::Path>) {
-    static WARNED: std::sync::Once = std::sync::Once::new();
-    if let Some(path) = database.filter(|path| !WARNED.is_completed() && path.exists()) {
-        WARNED.call_once(|| {
-            tracing::warn!(
-                target: "lamport_seq::watermarks", hint = "enable the `sqlite` feature",
-                "cannot read {}, so lost writes of keys may go undetected", path.display()
-            );
-        });
+        let parent = super::key_scope::parent_scope(scope)?;
+        Some(self.databases.get(self.directory(parent)))
     }
 }
 
