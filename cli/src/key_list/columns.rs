@@ -381,7 +381,7 @@ fn is_number(cell: &str) -> bool {
 }
 
 fn is_key_heading(cell: &str) -> bool {
-    cell.eq_ignore_ascii_case("key")
+    ["key", "lseq_key"].iter().any(|heading| cell.eq_ignore_ascii_case(heading))
 }
 
 pub(super) fn is_value_heading(cell: &str) -> bool {

@@ -32,8 +32,9 @@ use self::layout::Layout;
 pub(crate) use self::options::KeyListArgs;
 use self::problem::Problem;
 
-/// The first line that `lseq keys` prints.
-pub(crate) const HEADER: &str = "key,value\n";
+/// The first line that `lseq keys` prints. The keys of such a list are known to be spelled as
+/// clients send them, so no other export may have this header by chance.
+pub(crate) const HEADER: &str = "lseq_key,value\n";
 /// The last line that `lseq keys` prints after a failure.
 pub(crate) const INCOMPLETE: &str = "ERROR: this key list is incomplete";
 

@@ -28,15 +28,6 @@ fn parse(bytes: impl AsRef<[u8]>) -> Result<List, String> {
     read(bytes.as_ref(), "").map(|(list, _)| list).map_err(|problem| problem.message)
 }
 
-/// Formats a line as release 4e7dc60d did.
-fn released_line(key: &str, value: i64) -> String {
-    if key.contains([',', '"']) {
-        format!("\"{}\",{value}\n", key.replace('"', "\"\""))
-    } else {
-        format!("{key},{value}\n")
-    }
-}
-
 fn encodings(text: &str) -> [Vec<u8>; 4] {
     let with_bom = format!("\u{feff}{text}");
     let utf16 = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
@@ -152,11 +143,13 @@ fn advice_for_a_refused_list_gives_the_right_counter() {
         (&format!("{},41", uuid.to_uppercase()), 1, "--decode uuids", uuid),
         ("1.23457E+11,41", 1, "--allow numbers", "1.23457E+11"),
         ("1234567890123450000,41", 1, "--allow numbers", "1234567890123450000"),
-        ("key,value\n1.2E+11,41\n1.2E+11,7", 3, "--allow numbers", "1.2E+11"),
+        ("lseq_key,value\n1.2E+11,41\n1.2E+11,7", 3, "--allow numbers", "1.2E+11"),
         ("day,max\n46418,41", 2, "--allow dates", "46418"),
         ("1/31/2027,41", 1, "--allow dates", "1/31/2027"),
         ("?ód?,41", 1, "--allow encoding", "?ód?"),
         ("mÃ¼ller,41", 1, "--allow encoding", "mÃ¼ller"),
+        ("key,value\ntickets:acme,41", 2, "--strip-prefix tickets:", "acme"),
+        ("key,value\ntickets:acme,41", 2, "--allow prefix", "tickets:acme"),
         ("Grand Total,41", 1, "--allow placeholders", "Grand Total"),
     ] {
         let Problem { message, hint } = read(text.as_bytes(), "").expect_err(text);
@@ -224,7 +217,7 @@ fn reformatted_keys_are_refused_and_ordinary_keys_are_not() {
 
 #[test]
 fn doubtful_keys_in_a_saved_list_cause_one_warning_for_each_check() {
-    let text = "key,value\ntickets:a,1\ntickets:b,2\nNULL,3\n";
+    let text = "lseq_key,value\ntickets:a,1\ntickets:b,2\nNULL,3\n";
     let (list, warnings) = read(text.as_bytes(), "").unwrap();
     assert_eq!((list[0].0.as_str(), list.len(), warnings.len()), ("tickets:a", 3, 2));
     assert!(warnings[0].contains("`--strip-prefix tickets:`"), "{warnings:?}");
@@ -288,17 +281,14 @@ proptest! {
     })]
 
     #[test]
-    fn lists_of_this_and_the_previous_release_round_trip(
+    fn saved_lists_round_trip(
         entries in prop::collection::btree_map(KEYS, any::<i64>(), 0..9).prop_map(Vec::from_iter),
         ending in prop::sample::select(vec!["\n", "\r\n", "\r"]),
         encoding in 0..4_usize,
     ) {
-        let current = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
-        let released = entries.iter().map(|(key, value)| released_line(key, *value));
-        for lines in [current.collect::<String>(), released.collect()] {
-            let text = (HEADER.to_owned() + &lines).replace('\n', ending);
-            prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries.clone()));
-        }
+        let lines = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
+        let text = (HEADER.to_owned() + &lines.collect::<String>()).replace('\n', ending);
+        prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries));
     }
 
     #[test]

@@ -14,7 +14,7 @@ fn flag_and_combined_name_select_the_same_key() {
     prints(&env, r#""tickets","key":"a:1","first":10"#, "alloc tickets --key a:1 --range --json");
     prints(&env, r#""tickets","key":"a:1","value":10"#, "status tickets:a:1 --json");
     prints(&env, r#""key":"b","before":null,"after":7"#, "advance tickets:b --above 7 --json");
-    assert_eq!(ok(&env, "keys tickets --prefix g"), "key,value\nglobex,2\n");
+    assert_eq!(ok(&env, "keys tickets --prefix g"), "lseq_key,value\nglobex,2\n");
     assert_eq!(
         ok(&env, "keys tickets --limit 1 --json"),
         "{\"sequence\":\"tickets\",\"key\":\"a:1\",\"value\":10}\n"
@@ -80,7 +80,7 @@ fn alter_and_drop_apply_to_every_key() {
     for command in ["alloc seats:a", "alloc seats:b --create", "advance seats:a --above 5"] {
         fails(&env, 1, "dropped", command);
     }
-    assert_eq!(ok(&env, "keys seats"), "key,value\na,3\n");
+    assert_eq!(ok(&env, "keys seats"), "lseq_key,value\na,3\n");
 }
 
 #[test]

@@ -13,13 +13,28 @@ fn keys_only_move_forward_to_their_furthest_value() {
     assert_eq!(ok(&env, "keys tickets"), KEYS);
     prints(&env, r#""total":4,"missing":1,"behind":1"#, "import tickets in.csv --json");
     let list = ok(&env, "keys tickets");
-    assert_eq!(list, "key,value\n\"a,\"\"b\",4\nacme,5\nglobex,9\n");
+    assert_eq!(list, "lseq_key,value\n\"a,\"\"b\",4\nacme,5\nglobex,9\n");
 
     env.write("out.csv", &list);
     ok(&env, "create copy --per-key");
     let input = File::open(env.path("out.csv")).unwrap();
     assert!(env.command(&["import", "copy", "-"]).stdin(input).output().unwrap().status.success());
     assert_eq!(ok(&env, "keys copy"), list);
+}
+
+#[test]
+fn only_the_header_of_lseq_keys_vouches_for_a_doubtful_key() {
+    let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
+    env.write("redis.csv", "key,value\ntickets:acme,41\n");
+    fails(&env, 2, "--strip-prefix tickets:", "import tickets redis.csv");
+    ok(&env, "import tickets redis.csv --strip-prefix tickets:");
+    assert_eq!(ok(&env, "alloc tickets --key acme"), "42\n");
+
+    assert_eq!(ok(&env, "alloc tickets --key NULL"), "1\n");
+    env.write("saved.csv", &ok(&env, "keys tickets"));
+    ok(&env, "create copy --per-key");
+    ok(&env, "import copy saved.csv");
+    assert_eq!(ok(&env, "alloc copy --key NULL"), "2\n");
 }
 
 /// The files are the output of the page's export commands.
@@ -141,7 +156,7 @@ fn real_time_killed_import_resumes() {
     let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
     // More than one page, both of the import and of the list.
     let lines: Vec<_> = (1..=1100).map(|index| format!("k{index:04},{index}\n")).collect();
-    let list = format!("key,value\n{}", lines.concat());
+    let list = format!("lseq_key,value\n{}", lines.concat());
     env.write("in.csv", &list);
     let mut import = env.spawn(&["import", "tickets", "in.csv", "--concurrency=1"]);
     wait_until("a key is imported", || ok(&env, "keys tickets --limit 1").contains("k0001"));

@@ -16,7 +16,7 @@ fn tickets() -> TestEnv {
     env
 }
 
-const KEYS: &str = "key,value\nacme,5\nglobex,2\n";
+const KEYS: &str = "lseq_key,value\nacme,5\nglobex,2\n";
 
 fn words(command: &str) -> Vec<&str> {
     command.split(' ').collect()

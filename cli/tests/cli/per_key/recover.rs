@@ -138,7 +138,7 @@ fn unchecked_keys_are_not_reported_as_safe() {
         "2 checked, 0 missing, 1 behind, 1 without evidence",
         &format!("{RECOVER} --complete"),
     );
-    assert_eq!(ok(&env, "keys tickets"), "key,value\nacme,5\nglobex,2\nlater,1\n");
+    assert_eq!(ok(&env, "keys tickets"), "lseq_key,value\nacme,5\nglobex,2\nlater,1\n");
     env.execute("UPDATE counters SET value = -5 WHERE name = 'tickets:acme'");
     fails(&env, 1, "1 of the keys cannot be advanced", RECOVER);
 }

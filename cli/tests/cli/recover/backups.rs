@@ -51,7 +51,7 @@ fn one_run_restores_every_sequence_and_key() {
     assert_continued(&env, "off");
     env.fails(1, "dropped", &on("off", "alloc old --create"));
     env.fails(1, "dropped", &on("off", "alloc gone --key acme --create"));
-    assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
+    assert_eq!(env.ok(&["keys", "gone"]), "lseq_key,value\nacme,9\n");
 }
 
 #[test]

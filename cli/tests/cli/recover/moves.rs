@@ -20,7 +20,7 @@ fn assert_moved(env: TestEnv) {
     env.ok(&on("a", "list"));
     env.fails(1, "dropped", &on("a", "alloc old --create"));
     env.fails(1, "dropped", &on("a", "alloc gone --key acme --create"));
-    assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
+    assert_eq!(env.ok(&["keys", "gone"]), "lseq_key,value\nacme,9\n");
     env.ok(&on("a", "create late"));
     let env = env.with("LSEQ_STORE", "sqlite:ids.db");
     assert!(env.ok(&on("a", MOVE)).contains("orders: already in the target"));
