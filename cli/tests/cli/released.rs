@@ -54,6 +54,7 @@ fn first_release_plan_runs_to_completion() {
     assert_snapshot!(step("verify", &[]), @"
     items: at 1070, the source at 70
     orders: at 6002, the source at 5000
+    verification succeeded for 2 sequences
     ");
     step("seed", &["--execute"]);
     step("fence", &["--measure", "1ms", "--execute"]);

@@ -95,9 +95,9 @@ impl Args {
         }
 
         note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
-        outcome.note_dry_run();
         // A table that a trigger fills is not closed, or every statement that fires it would fail.
-        if report.done.iter().any(|closed| closed.filled_by.is_some()) {
+        let closed = report.done.iter().filter(|closed| closed.filled_by.is_none()).count();
+        if closed < report.done.len() {
             printer.note(
                 "tables that are not closed stay fenced; to keep one, use `rollback --only` before \
                  it reaches its boundary",
@@ -107,6 +107,7 @@ impl Args {
             let blocks = "running generators need no restart: their blocks are beyond the boundary";
             printer.note(blocks);
         }
+        outcome.end_script("cutover", closed, &plan);
         outcome.exit("cutover incomplete", RETRY_HINT)
     }
 }

@@ -49,7 +49,7 @@ impl Args {
         }
 
         note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
-        outcome.note_dry_run();
+        outcome.end_script("fencing", report.done.len(), &plan);
         outcome.exit("fencing incomplete", RETRY_HINT)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use lamport_seq_migrate::Problem;
+use lamport_seq_migrate::{Plan, Problem};
 use serde_json::Value;
 
 use crate::commands::check_output;
@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::counted;
-use crate::printer::OutputError;
+use crate::printer::{OutputError, Printer};
 use crate::report::on_the_same_store;
 
 const DRY_RUN: &str = "dry run, nothing was changed; pass --execute to apply";
@@ -68,6 +68,28 @@ impl<'a> Outcome<'a> {
     pub(super) fn note_dry_run(&self) {
         if self.is_dry_run() {
             self.context.printer.note(DRY_RUN);
+        }
+    }
+
+    /// Prints the last line of a `step` that has succeeded for `done` of the plan's sequences.
+    /// With `--json`, the exit code says so instead, and each object still describes a sequence.
+    pub(super) fn confirm(&mut self, step: &str, done: usize, plan: &Plan) {
+        if self.failed > 0 || self.context.printer.is_json() {
+            return;
+        }
+
+        let total = plan.sequences.len();
+        let part = if done < total { format!("{done} of ") } else { String::new() };
+        let line = format!("{step} succeeded for {part}{}\n", counted(total as u64, "sequence"));
+        self.print(|| Printer::lines(&line));
+    }
+
+    /// Ends the output of a step that prints SQL, with either a reminder that this was a dry run,
+    /// or the line of [`confirm`](Self::confirm) as a SQL comment.
+    pub(super) fn end_script(&mut self, step: &str, done: usize, plan: &Plan) {
+        self.note_dry_run();
+        if self.execute {
+            self.confirm(&format!("-- {step}"), done, plan);
         }
     }
 

@@ -62,7 +62,7 @@ impl Args {
         }
 
         note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
-        outcome.note_dry_run();
+        outcome.end_script("rollback", report.done.len(), &plan);
         outcome.exit("rollback incomplete", RETRY_HINT)
     }
 }

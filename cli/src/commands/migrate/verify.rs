@@ -86,6 +86,7 @@ impl Args {
                 context.printer.note(&format!("assumed, not checked: {assumption}"));
             }
         }
+        outcome.confirm("verification", report.done.len(), &plan);
         outcome.exit(
             "verification failed",
             "see docs/guides/migration.md for how to resolve each problem",

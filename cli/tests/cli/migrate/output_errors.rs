@@ -29,7 +29,8 @@ fn run(env: &TestEnv, step: &[&str], stdout: impl Into<Stdio>) -> String {
 /// Returns whether rerunning a step finds nothing to do.
 fn is_done(env: &TestEnv, step: &[&str]) -> bool {
     let lines = env.ok(&[&["migrate"], step].concat());
-    lines.lines().count() == 3 && lines.lines().all(|line| line.starts_with("-- "))
+    lines.ends_with(" succeeded for 3 sequences\n")
+        && lines.lines().all(|line| line.starts_with("-- "))
 }
 
 #[test]

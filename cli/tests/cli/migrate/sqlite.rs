@@ -60,6 +60,7 @@ fn the_source_stops_at_the_fence() {
     assert_snapshot!(env.run(&FENCE), @r#"
     -- old "items: already fenced, 3 IDs left, and the source is idle; inserts into main.old "items fail at the boundary
     -- orders: already fenced, 3 IDs left, and the source is idle; inserts into main.orders fail at the boundary
+    -- fencing succeeded for 2 sequences
     --- exit 0
     note: at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
     "#);
@@ -275,6 +276,13 @@ fn partial_cutover_does_not_claim_that_nothing_changed() {
 }
 
 #[test]
+fn a_step_for_part_of_the_plan_says_so() {
+    let env = seeded("3");
+    let shown = env.ok(&[&CUTOVER[..], &["--only", "orders"]].concat());
+    assert!(shown.ends_with("\n-- cutover succeeded for 1 of 2 sequences\n"), "{shown}");
+}
+
+#[test]
 fn source_stops_after_cutover_and_resumes_after_rollback() {
     let env = seeded("3");
     assert_eq!(insert(&env, "orders"), Ok(5001));
@@ -294,6 +302,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     CREATE TRIGGER "lseq_closed_5003_orders" BEFORE INSERT ON "orders" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: this table no longer generates IDs; insert an ID from its sequence'); END;
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
+    -- cutover succeeded for 2 sequences
     --- exit 0
     note: each entry takes the database's write lock, like any other writer; in WAL mode, reads do not wait
     note: running generators need no restart: their blocks are beyond the boundary
@@ -301,6 +310,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     assert_snapshot!(env.run(&CUTOVER), @r#"
     -- old "items: the source is idle at 70, already closed; inserts into main.old "items now fail without a target ID
     -- orders: the source is idle at 5001, already closed; inserts into main.orders now fail without a target ID
+    -- cutover succeeded for 2 sequences
     --- exit 0
     note: running generators need no restart: their blocks are beyond the boundary
     "#);
@@ -334,6 +344,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     assert_snapshot!(env.run(&ROLLBACK), @r#"
     -- old "items: the source resumes after 70
     -- orders: the source resumes after 5005
+    -- rollback succeeded for 2 sequences
     "#);
     assert_eq!(insert(&env, "orders"), Ok(reserved["value"].as_i64().unwrap() + 1));
     assert_eq!(insert(&env, "\"old \"\"items\""), Ok(71));
