@@ -36,12 +36,13 @@ impl Countdown {
         (!printer.is_quiet()).then(|| Self { printer, end: Mutex::new(Instant::now()) })
     }
 
-    /// Announces a wait, and counts it down on a background thread if progress bars are enabled.
+    /// Announces a wait, unless an earlier one had the same note. Counts it down on a background
+    /// thread if progress bars are enabled.
     fn show(&self, Wait { message, seconds, delays_others }: Wait) {
         let now = Instant::now();
         let mut end = lock(&self.end);
         // Several sequences can wait at once, and one countdown is enough for them. A wait that
-        // also delays other clients is always announced.
+        // also delays other clients has a note of its own.
         if now < *end && !delays_others {
             return;
         }
@@ -49,7 +50,7 @@ impl Countdown {
         *end = now + Duration::from_secs(seconds);
         clear();
         // A bar has only one line, which is too short for the message.
-        self.printer.note(&format!("{message} (about {seconds} s)"));
+        self.printer.note_once(&format!("{message} (about {seconds} s)"));
 
         let end = *end;
         let mut bar = Progress::new(self.printer, "{bar:32} {msg} s left");
@@ -149,6 +150,22 @@ mod tests {
         script.args(["-qec", &line, "/dev/null"]).envs([("ON_TERMINAL", "1"), ("TERM", "xterm")]);
         let shown = String::from_utf8(script.output().unwrap().stdout).unwrap();
         assert!(shown.contains(&message) && shown.contains(" s left"), "{shown}");
+    }
+
+    /// Runs itself again, to read its standard error.
+    #[test]
+    fn the_note_about_a_wait_does_not_repeat() {
+        if std::env::var_os("SHOWS_WAITS").is_some() {
+            let countdown = Countdown::new(Printer::new(false, false)).unwrap();
+            for message in ["disks", "disks", "replica", "disks"] {
+                countdown.show(Wait { message: message.to_owned(), ..Wait::default() });
+            }
+            return;
+        }
+        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+        again.arg("wait_does_not_repeat").env("SHOWS_WAITS", "1");
+        let shown = String::from_utf8(again.output().unwrap().stderr).unwrap();
+        assert_eq!(shown, "note: disks (about 0 s)\nnote: replica (about 0 s)\n");
     }
 
     #[test]

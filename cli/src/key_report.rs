@@ -38,7 +38,7 @@ impl Input for Console {
     }
 
     fn waiting(&self, time: Duration) {
-        self.0.note(&format!("waiting {time:?} for running servers"));
+        self.0.note_once(&format!("waiting {time:?} for running servers"));
     }
 }
 

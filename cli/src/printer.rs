@@ -1,8 +1,11 @@
 //! Prints results to standard output and diagnostics to standard error.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
+use std::sync::Mutex;
 
+use lamport_seq::__private::lock;
 use lamport_seq::__private::text::visible;
 use serde_json::{Value, json};
 
@@ -91,6 +94,16 @@ impl Printer {
     /// Prints a note unless `--quiet` is set.
     pub(crate) fn note(self, text: &str) {
         self.diagnostic(CYAN, "note", text);
+    }
+
+    /// Like [`note`](Self::note), unless this process has already printed the same text that way.
+    pub(crate) fn note_once(self, text: &str) {
+        static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+        let is_new = lock(&PRINTED).insert(text.to_owned());
+        if is_new {
+            self.note(text);
+        }
     }
 
     /// Prints a note even if `--quiet` is set.
