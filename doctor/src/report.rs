@@ -128,9 +128,9 @@ impl Report {
 
     /// Returns whether a check could read all of its input.
     pub(crate) fn is_complete(&self, id: &str) -> bool {
-        let prerequisites = PREREQUISITES.iter().filter(|(check, _)| *check == id);
-        let mut ids = prerequisites.map(|(_, prerequisite)| *prerequisite).chain([id]);
-        ids.all(|id| self.findings_of(id).all(|finding| finding.level != Level::Unseen))
+        let mut prerequisites = PREREQUISITES.iter().filter(|(check, _)| *check == id);
+        prerequisites.all(|(_, prerequisite)| self.findings_of(prerequisite).next().is_none())
+            && self.findings_of(id).all(|finding| finding.level != Level::Unseen)
     }
 
     /// Returns the findings of a check, including the accepted ones.

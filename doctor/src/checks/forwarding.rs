@@ -13,7 +13,10 @@ pub(super) const READ_BALANCING: &str = "read-balancing";
 
 const ACCEPT: &str = "repair after every restore, and pass `--accept read-balancing`";
 
-/// Has its own ID, so that accepting it does not hide what the replica comparison does find.
+/// Recommends the settings with which the replica comparison is exact. Cassandra's defaults are not
+/// among them, so this is advice, and not a check that has failed to run.
+///
+/// It has its own ID, so that accepting it does not hide what the comparison does find.
 pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
     let cluster = cluster_if(facts, |cluster| cluster.keyspace.total_replicas() > 1)?;
     let product = cluster.product;
@@ -36,7 +39,7 @@ pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
              restored node or name the wrong one",
             join_names(nodes)
         );
-        Draft::new(problem, fix(product, nodes, *balancing, order)).unseen()
+        Draft::new(problem, fix(product, nodes, *balancing, order))
     }))
 }
 

@@ -128,7 +128,7 @@ async fn dynamic_snitch_weakens_the_replica_comparison() {
     let mut cluster = cassandra("5.0.9").each(|node| node.settings(&SAFE));
     cluster.nodes[1].settings(&[("dynamic_snitch", "true")]);
     let report = examine(cluster).await;
-    let finding = finding(&report, "read-balancing", Unseen);
+    let finding = finding(&report, "read-balancing", Advice);
     assert_eq!(finding.nodes.len(), 1);
     assert_eq!(finding.mend, ["dynamic_snitch: false"]);
 }
@@ -182,7 +182,7 @@ async fn replica_comparison_passes_only_if_the_snitch_prefers_the_local_replica(
         (&[], &[], "not among the reported settings"),
     ] {
         let mut report = with_snitch(settings).await;
-        let finding = finding(&report, "read-balancing", Unseen);
+        let finding = finding(&report, "read-balancing", Advice);
         assert_eq!(finding.mend, mend);
         assert_contains!(finding.how, how);
         report.accept(&["read-balancing"]);

@@ -266,7 +266,7 @@ async fn read_balancing_weakens_the_replica_comparison() {
     let mut cluster = tablets();
     cluster.nodes[1].settings(&[("cache_hit_rate_read_balancing", "true")]);
     let report = examine(cluster).await;
-    assert_eq!(finding(&report, "read-balancing", Unseen).nodes.len(), 1);
+    assert_eq!(finding(&report, "read-balancing", Advice).nodes.len(), 1);
 }
 
 #[tokio::test]

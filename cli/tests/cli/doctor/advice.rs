@@ -50,10 +50,11 @@ fn check_cassandra(found: &[Value], stock: bool) {
     let version = topology().version;
     let (reports_settings, has_paxos_v2) = (version >= [4, 0], version >= [4, 1]);
     let (periodic, paxos_v1) = (stock || !reports_settings, stock || !has_paxos_v2);
-    let (danger, advice) =
-        (periodic.then_some("commitlog-periodic"), paxos_v1.then_some("paxos-v1"));
+    let balances_reads = stock && reports_settings && topology().nodes > 1;
+    let danger = periodic.then_some("commitlog-periodic");
+    let advice = [paxos_v1.then_some("paxos-v1"), balances_reads.then_some("read-balancing")];
     assert_eq!(ids(found, &["danger"]), BTreeSet::from_iter(danger), "{found:#?}");
-    assert_eq!(ids(found, &["advice"]), BTreeSet::from_iter(advice), "{found:#?}");
+    assert_eq!(ids(found, &["advice"]), advice.into_iter().flatten().collect(), "{found:#?}");
     assert!(ids(found, &["outage"]).is_empty(), "{found:#?}");
 
     let finding = |id| with_id(found, id).remove(0);
@@ -72,8 +73,7 @@ fn check_cassandra(found: &[Value], stock: bool) {
         assert_eq!(texts(&finding("paxos-v1")["mend"])[0], "paxos_variant: v2");
     }
     if reports_settings {
-        let unseen = (stock && topology().nodes > 1).then_some("read-balancing");
-        assert_eq!(ids(found, &["unseen"]), BTreeSet::from_iter(unseen), "{found:#?}");
+        assert!(ids(found, &["unseen"]).is_empty(), "{found:#?}");
     } else {
         let unread = finding("commitlog-periodic");
         assert_contains!(unread["problem"], "could not be read");

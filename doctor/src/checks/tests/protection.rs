@@ -39,8 +39,13 @@ fn default_cassandra_passes_with_skip_ahead() {
     let found: Vec<_> = facts.findings().iter().map(|found| (found.id, found.level)).collect();
     assert_eq!(
         found,
-        [("read-balancing", Unseen), ("commitlog-periodic", Advice), ("paxos-v1", Advice)]
+        [("commitlog-periodic", Advice), ("paxos-v1", Advice), ("read-balancing", Advice)]
     );
+
+    let report = crate::Report::of(&facts);
+    let verdict = report.verdict().to_string();
+    assert!(verdict.starts_with("3 recommendations; all "), "{verdict}");
+    assert!(!report.passed().any(|id| id == "replica-behind"), "its reads may be forwarded");
 }
 
 #[test]
