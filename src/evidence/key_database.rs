@@ -34,36 +34,39 @@ impl Locations {
     }
 }
 
-#[cfg(all(test, feature = "sqlite", feature = "testing"))]
+#[cfg(all(test, feature = "testing"))]
 mod tests {
+    use std::fs;
     use std::sync::Arc;
 
     use super::*;
+    use crate::evidence::WatermarkOptions;
     use crate::runtime::TIMEOUT;
-    use crate::store::{WatermarkDirectory, WatermarkOptions};
-    use crate::{Client, Definition, StoreHandle};
-
-    async fn check(store: &StoreHandle) -> Result<(), StoreError> {
-        store.locations().check_no_key_database(Instant::now() + TIMEOUT).await
-    }
+    use crate::store::WatermarkDirectory;
+    use crate::store::memory::MemoryStore;
 
     #[tokio::test]
     async fn only_an_existing_database_without_a_watermark_store_is_refused() {
         let root = tempfile::tempdir().unwrap();
         let directory = |name| Arc::new(WatermarkDirectory::new(root.path().join(name)));
         let options = WatermarkOptions::default().optional_host(directory("host"));
-        let store = Client::in_memory().store().with_watermarks(options.clone());
-        let client = Client::from_handle(store.clone()).await.unwrap();
+        let locations = Locations::new(Arc::new(MemoryStore::new()), options.clone());
+        let deadline = Instant::now() + TIMEOUT;
+        let create_database = |scope: &str| {
+            let parent = directory("host").directory(scope);
+            fs::create_dir_all(&parent).unwrap();
+            fs::write(parent.join("keys.db"), "").unwrap();
+        };
 
-        client.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
-        let tickets = client.per_key("tickets").await.unwrap();
-        check(&store).await.unwrap();
+        create_database("another store");
+        locations.check_no_key_database(deadline).await.unwrap();
 
-        assert_eq!(tickets.next_id("acme").await.unwrap(), 1);
-        let error = check(&store).await.unwrap_err();
+        create_database(&locations.identity(deadline).await.unwrap().scope);
+        let error = locations.check_no_key_database(deadline).await.unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Refused);
         assert!(error.to_string().contains("keys.db has watermarks of keys"), "{error}");
 
-        check(&store.with_watermarks(options.independent(directory("other")))).await.unwrap();
+        let with_watermark_store = locations.renew(options.independent(directory("other")));
+        with_watermark_store.check_no_key_database(deadline).await.unwrap();
     }
 }
