@@ -28,6 +28,8 @@ const DEFAULT_BLOCK_WITHIN_MARGIN: u64 = 400_000;
 /// How long a large range waits behind those of other jobs before it delays all clients instead.
 const ROOM_WAIT: Duration = Duration::from_secs(120);
 const MAX_BLOCK: u64 = 1 << 30;
+/// Each worker gets a line of output, so a larger number is a mistake that would fill a disk.
+const MAX_WORKERS: u64 = 1_000_000;
 /// How long to wait for reservation records to be written after printing the IDs.
 const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -66,7 +68,7 @@ pub(crate) struct Args {
     range: bool,
     /// With --range, allocate --count IDs for each of N workers and print one range per line
     #[arg(long, value_name = "N", requires = "range", conflicts_with = "block")]
-    #[arg(value_parser = super::count, allow_negative_numbers = true)]
+    #[arg(value_parser = workers, allow_negative_numbers = true)]
     workers: Option<u64>,
     /// Confirm irreversibly using more than a million IDs and 1% of those remaining
     #[arg(long)]
@@ -88,10 +90,12 @@ impl Args {
             && block > 1
             && self.count == 1
         {
-            context.printer.warning(&format!(
-                "this allocates one ID, because --block only limits the size of each reservation; \
-                 for a block of IDs, replace it with `--range --count {block}`"
-            ));
+            let message = "--block only limits the size of each reservation, and --count is 1";
+            let hint = format!(
+                "nothing was changed; for a block of IDs, use `--range --count {block}` instead. \
+                 For a single ID, leave out --block"
+            );
+            return Err(Failure::usage(message).hint(hint).into());
         }
 
         let history = self.history.as_deref().map(History::start).transpose()?;
@@ -301,6 +305,15 @@ fn block(text: &str) -> Result<u64, String> {
     match super::count(text)? {
         ids if ids <= MAX_BLOCK => Ok(ids),
         _ => Err(format!("block size must be at most {MAX_BLOCK}")),
+    }
+}
+
+fn workers(text: &str) -> Result<u64, String> {
+    match super::count(text)? {
+        workers if workers <= MAX_WORKERS => Ok(workers),
+        _ => {
+            Err(format!("at most {MAX_WORKERS} workers are allowed; --count sets the IDs for each"))
+        }
     }
 }
 

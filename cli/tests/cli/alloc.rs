@@ -45,6 +45,8 @@ fn workers_need_a_range_and_a_possible_total() {
     let env = TestEnv::with_sequence(&["orders", "--max=100000000"]);
     env.fails(2, "--range", &["alloc", "orders", "--workers=2"]);
     env.fails(2, "--range", &["alloc", "orders", "--workers=2", "--block=9"]);
+    let too_many = ["alloc", "orders", "--range", "--workers=4000000000", "--yes"];
+    env.fails(2, "at most 1000000 workers", &too_many);
     let ranges = |count| ["alloc", "orders", "--range", "--workers=50", "--count", count];
     env.fails(2, "more IDs than", &ranges("1000000000000000000"));
     env.fails(1, "--yes", &ranges("1000000"));
@@ -54,9 +56,9 @@ fn workers_need_a_range_and_a_possible_total() {
 #[test]
 fn other_ways_to_ask_for_a_block_name_the_right_one() {
     let env = TestEnv::with_sequence(&["orders"]);
-    let output = env.run(&["alloc", "orders", "--block=1000"]);
-    assert!(output.starts_with("1\n") && output.contains("`--range --count 1000`"), "{output}");
-    assert_snapshot!(env.run(&["alloc", "orders", "--block=1"]), @"2");
+    env.fails(2, "`--range --count 1000`", &["alloc", "orders", "--block=1000"]);
+    assert_snapshot!(env.run(&["alloc", "orders", "--block=1"]), @"1");
+    assert_eq!(env.run(&["alloc", "orders", "--count=2", "--block=1000"]), "2\n3\n");
     env.fails(2, "--range --count N", &["alloc", "orders", "--range", "--block=9"]);
     env.fails(2, "--range --count N", &["alloc", "orders", "-n", "9"]);
     env.fails(2, "lseq alloc", &["reserve", "orders"]);
