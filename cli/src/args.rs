@@ -29,7 +29,7 @@ Watermarks:
   keeps them in a second database: postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also
   MariaDB) or another store. `lseq status` shows what your store survives.
 
-Environment (flags override the environment, which overrides the configuration file):
+Environment (flags override it; it overrides the configuration file, except for its stores):
   LSEQ_STORE                         Store URL
   LSEQ_TIMEOUT                       Store timeout
   LSEQ_CONFIG                        Configuration file
@@ -40,7 +40,7 @@ Environment (flags override the environment, which overrides the configuration f
   XDG_DATA_HOME                      Data directory [default: ~/.local/share]
   XDG_STATE_HOME                     State directory [default: ~/.local/state]
 
-Configuration file (no default location; paths are relative to the working directory):
+Configuration file (no default location; paths start at the file's directory):
   store = "cassandra://shop@10.0.0.1/ids?dc=dc1"
   password = "..."                   Or password_file = "/run/secrets/lseq"
   timeout = "10s"

@@ -1,9 +1,9 @@
 //! The tables of the configuration file. The library reads its other keys.
 
 use lamport_seq::__private::cql::scan::Column;
-use lamport_seq::__private::settings::parse_columns;
+use lamport_seq::__private::settings::{Config, parse_columns};
 use lamport_seq::__private::text::line_at;
-use lamport_seq::SequenceName;
+use lamport_seq::{Error, SequenceName};
 use toml::de::{DeTable, DeValue};
 
 /// One entry of a table such as `[serve]`. The subcommand validates it.
@@ -25,6 +25,12 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
+    /// Returns the tables of the file that `config` has read, if any.
+    pub(crate) fn of(config: &Config) -> Result<Self, Error> {
+        let tables = Self::parse(config.file.as_ref().map_or("", |(_, text)| text));
+        tables.map_err(|(at, problem)| config.problem_at(at, &problem))
+    }
+
     /// Parses a file that the library has accepted. An error is a byte offset and a message, which
     /// never quotes a value because it might be a password.
     pub(crate) fn parse(text: &str) -> Result<Self, (usize, String)> {

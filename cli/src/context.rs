@@ -132,7 +132,7 @@ impl Context {
 
     /// Returns the settings of an empty, temporary store, if no store is configured and the default
     /// one does not exist. It must never issue IDs.
-    pub(crate) fn temporary_settings(&self) -> Result<Option<Settings>, Failure> {
+    fn temporary_settings(&self) -> Result<Option<Settings>, Failure> {
         let Some(default) = self.selected_default()?.filter(default_store::is_missing) else {
             return Ok(None);
         };
@@ -148,8 +148,24 @@ impl Context {
         self.selected_default()?.as_ref().map_or(Ok(()), default_store::reject_forgotten_config)
     }
 
+    /// Fails if no store is configured. This is for commands that supply an application with IDs,
+    /// which must not come from the default file because a variable was forgotten.
+    #[cfg(any(feature = "migrate", feature = "serve"))]
+    pub(crate) fn require_named_store(&self) -> Result<(), Failure> {
+        let Some(default) = self.selected_default()? else { return Ok(()) };
+        default_store::reject_forgotten_config(&default)?;
+
+        let message = "no store is configured, and this command does not use the default file";
+        let hint = format!(
+            "nothing was changed; name the store with --store, LSEQ_STORE or LSEQ_CONFIG. The URL \
+             of a cluster is cassandra://HOST/KEYSPACE, and that of the default file is {}",
+            default.url
+        );
+        Err(Failure::usage(message).hint(hint))
+    }
+
     /// Returns the settings of the default store, unless a store is configured.
-    pub(crate) fn selected_default(&self) -> Result<Option<Settings>, Failure> {
+    fn selected_default(&self) -> Result<Option<Settings>, Failure> {
         let config = self.config()?;
         config.get("store")?.is_none().then(|| default_store::settings(config)).transpose()
     }
@@ -222,16 +238,11 @@ impl Context {
         config.given.extend(self.watermarks.iter().flat_map(WatermarkFlags::values));
         config.load(self.config.as_deref())?;
 
-        let tables = Tables::parse(config.file.as_ref().map_or("", |(_, text)| text));
-        let tables = tables.map_err(|(at, problem)| config.problem_at(at, &problem))?;
-
-        // Even with `--quiet`, because using the wrong store by accident issues duplicates.
-        for key in ["store", "watermark_store"] {
-            if let Some(warning) = config.override_warning(key) {
-                self.printer.important_warning(&warning);
-            }
+        let mut tables = Tables::of(&config)?;
+        if let Some(unnamed) = default_store::unnamed_config(&config) {
+            tables.columns = Tables::of(&unnamed)?.columns;
+            config.default_columns = unnamed.id_columns()?;
         }
-        default_store::warn_of_unused_columns(&config, self.printer);
         Ok(self.file.get_or_init(|| (config, tables)))
     }
 

@@ -1,18 +1,17 @@
 //! The store that is used if none is configured: a SQLite file in the user's data directory.
 
 use std::env;
-use std::fs::{self, DirBuilder};
+use std::fs::DirBuilder;
 use std::path::Path;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::__private::settings::{Config, Settings, URL_HINT, parse, user_directory};
+use lamport_seq::__private::settings::{Config, Settings, URL_HINT, user_directory};
 
-use crate::config::Tables;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
-/// The name that the manual gives to the configuration file. The file is never used implicitly,
-/// because the store would then depend on the working directory.
+/// The name that the manual gives to the configuration file. It never selects a store
+/// implicitly, because the store would then depend on the working directory.
 const USUAL_CONFIG: &str = "lseq.toml";
 const CONFIG_HINT: &str =
     "if you meant that store, repeat the command with `--config lseq.toml`, or set LSEQ_CONFIG";
@@ -88,39 +87,26 @@ fn forgotten_config(default: &Settings) -> Option<String> {
     let mut config = Config::default();
     let finding = match config.load(Some(path)).and_then(|()| config.get("store")) {
         Ok(None) => return None,
-        Ok(Some(url)) if is_same_file(&url, &default.url) => return None,
+        Ok(Some(_)) if config.agrees_with("store", &default.url) => return None,
         Ok(Some(_)) => "names a store",
         Err(_) => "is unreadable or invalid, and may name a store",
     };
     Some(format!("{USUAL_CONFIG} in the current directory {finding}"))
 }
 
-/// Warns if the working directory lists `[columns]` for the selected store, but no configuration
-/// file is in use. Creations and recoveries then cannot look at those tables, so this prints even
-/// with `--quiet`.
-pub(crate) fn warn_of_unused_columns(config: &Config, printer: Printer) {
-    let Ok(Some(selected)) = config.get("store") else { return };
+/// Returns `lseq.toml` in the working directory if no configuration file is in use, unless it names
+/// another store than the selected one. Its `[columns]` still apply, because without them a new or
+/// recovered sequence could repeat their IDs.
+pub(crate) fn unnamed_config(config: &Config) -> Option<Config> {
     let path = Path::new(USUAL_CONFIG);
+    if config.file.is_some() || !path.is_file() {
+        return None;
+    }
+
+    let selected = config.get("store").ok()??;
     let mut usual = Config::default();
-    if config.file.is_some() || !path.is_file() || usual.load(Some(path)).is_err() {
-        return;
-    }
-
-    // Parse the text, because a variable would override the file's store.
-    let text = usual.file.as_ref().map_or("", |(_, text)| text);
-    let is_same_store =
-        parse(text).is_ok_and(|keys| keys.get("store").is_none_or(|url| *url == selected));
-    if is_same_store && Tables::parse(text).is_ok_and(|tables| !tables.columns.is_empty()) {
-        printer.important_warning(&format!(
-            "the [columns] of {USUAL_CONFIG} in the current directory are not in use, so a new or \
-             recovered sequence can repeat their IDs; pass `--config lseq.toml`, or set LSEQ_CONFIG"
-        ));
-    }
-}
-
-fn is_same_file(url: &str, other: &str) -> bool {
-    let resolve = |url: &str| fs::canonicalize(url.strip_prefix("sqlite:")?).ok();
-    url == other || resolve(url).is_some_and(|file| Some(file) == resolve(other))
+    usual.load(Some(path)).ok()?;
+    usual.agrees_with("store", &selected).then_some(usual)
 }
 
 /// Returns whether the file is known not to exist. Any other problem with its path is left to the

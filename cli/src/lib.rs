@@ -49,7 +49,6 @@ mod status_line;
 mod store_options;
 mod target;
 mod usage;
-mod variables;
 mod watermarks;
 
 use std::process::ExitCode;
@@ -114,9 +113,6 @@ fn parse() -> Result<Cli, clap::Error> {
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
     status_line::start(context.printer);
-    for (given, known) in variables::misspelled() {
-        context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
-    }
 
     let has_key = cli.command.has_key();
     commands::run(cli.command, &context, help::command).unwrap_or_else(|error| {

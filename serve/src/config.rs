@@ -33,7 +33,6 @@ pub struct Config {
     pub(crate) key_cache: usize,
     pub(crate) install_recorder: bool,
     pub(crate) accepted_findings: Vec<String>,
-    pub(crate) is_default_store: bool,
 }
 
 impl Config {
@@ -51,7 +50,6 @@ impl Config {
             key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
             install_recorder: false,
             accepted_findings: Vec::new(),
-            is_default_store: false,
         }
     }
 
@@ -129,12 +127,6 @@ impl Config {
     /// Leaves the `lseq doctor` findings with these IDs off the status page.
     pub fn accept_findings(mut self, ids: Vec<String>) -> Self {
         self.accepted_findings = ids;
-        self
-    }
-
-    /// Says that the operator has named no store, which errors for missing sequences then mention.
-    pub fn default_store(mut self, is_default: bool) -> Self {
-        self.is_default_store = is_default;
         self
     }
 

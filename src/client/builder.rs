@@ -32,8 +32,12 @@ use crate::sequence::{MIN_LOOKAHEAD, check_ahead};
 /// | `LSEQ_WATERMARK_DIR` | [`watermark_dir`](Self::watermark_dir) | `~/.local/state/lseq/watermarks` for a cluster |
 /// | `LSEQ_WATERMARK_SCOPE` | [`watermark_scope`](Self::watermark_scope) | The names of the cluster and the keyspace |
 ///
-/// Before the client creates a sequence that the file lists under `[columns]`, it reads those
-/// columns, and fails with [`Error::IdInUse`] if the sequence would repeat one of their IDs.
+/// Connecting fails if a variable is misspelled, or names another store or watermark store than the
+/// file does. Relative paths in the file start at its directory.
+///
+/// The client also reads `[columns]` from the file, and compares those columns with each sequence
+/// that it [creates](crate::Catalog::create). If a column is the partition key of its table, the
+/// client looks up the start of its first block there, and stops the sequence if an ID is in use.
 #[derive(Clone)]
 #[must_use = "nothing is connected until it is awaited"]
 pub struct ClientBuilder {
@@ -84,8 +88,8 @@ impl Client {
     }
 
     /// Like [`from_env`](Self::from_env), but uses the application's session of the `scylla`
-    /// driver, and the store in `keyspace` instead of `LSEQ_STORE`. The session is not
-    /// reconfigured.
+    /// driver, and the store in `keyspace`. The session is not reconfigured. Connecting fails if
+    /// `LSEQ_STORE` or the configuration file names another keyspace.
     ///
     /// Call this on the runtime that created the session. IDs can be reserved only while that
     /// runtime is running and not blocked.
@@ -237,11 +241,10 @@ impl Origin {
         let (store, settings) = match self {
             #[cfg(feature = "cassandra")]
             Self::Session(store) => {
-                warn_about_other_keyspace(&store, config);
+                reject_other_store(&store, config)?;
                 (Some(store), Settings { columns: config.id_columns()?, ..Settings::default() })
             }
             _ => {
-                warn_if_overridden(config, "store");
                 let hint =
                     format!("set LSEQ_STORE, or pass a URL to `Client::connect`; {URL_HINT}");
                 let missing = || invalid_setting("no store is configured", Some(&hint));
@@ -249,35 +252,29 @@ impl Origin {
             }
         };
 
-        warn_if_overridden(config, "watermark_store");
         let watermarks = Watermarks::new(config, settings.file().is_some())?;
         Ok((store, Settings { watermarks, timeout: config.timeout()?, ..settings }))
     }
 }
 
-/// Warns if a variable selects another database than the configuration file does.
-fn warn_if_overridden(config: &Config, key: &str) {
-    if let Some(warning) = config.override_warning(key) {
-        tracing::warn!("{warning}");
-    }
-}
-
-/// Warns if the command would use another store than a session's client does.
+/// Fails if the command would use another store than a session's client does.
 #[cfg(feature = "cassandra")]
-fn warn_about_other_keyspace(store: &StoreHandle, config: &Config) {
+fn reject_other_store(store: &StoreHandle, config: &Config) -> Result<(), Error> {
     use crate::store::cql::{CqlOptions, CqlStore};
 
-    let used = store.downcast::<CqlStore>().map(CqlStore::keyspace);
-    if let Ok(Some(url)) = config.get("store")
-        && let Ok(configured) = CqlOptions::from_url(&url)
-        && Some(&*configured.keyspace) != used
+    let Some(url) = config.get("store")? else { return Ok(()) };
+    let keyspace = store.downcast::<CqlStore>().map_or("", CqlStore::keyspace);
+    if CqlOptions::from_url(&url).is_ok_and(|url| url.keyspace == keyspace && url.prefix.is_empty())
     {
-        tracing::warn!(
-            used,
-            configured = configured.keyspace,
-            "LSEQ_STORE is ignored, and names another keyspace than `Client::from_session`"
-        );
+        return Ok(());
     }
+
+    let message = format!(
+        "`Client::from_session` uses the keyspace {keyspace}, but LSEQ_STORE or the configuration \
+         file names another store"
+    );
+    let hint = "nothing was changed; name the same store in both places, or remove the setting";
+    Err(invalid_setting(message, Some(hint)))
 }
 
 impl IntoFuture for ClientBuilder {

@@ -7,6 +7,7 @@
 pub mod atomic_write;
 mod connection_string;
 mod duration;
+mod edits;
 mod encoding;
 mod file;
 mod quoted;
@@ -16,6 +17,7 @@ mod visible;
 
 pub use self::connection_string::{SqlUrl, credentials, has_password, password_parameter};
 pub use self::duration::{InvalidDuration, duration};
+pub(crate) use self::edits::is_within;
 pub use self::encoding::{NotText, saved, saved_like};
 pub use self::file::{path, read, read_pem};
 pub use self::quoted::split_quoted;

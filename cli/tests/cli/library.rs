@@ -91,24 +91,15 @@ fn real_time_a_running_client_repairs_and_refills_beside_the_command() {
     });
 }
 
-/// A test cannot safely set its own variables, so this one runs itself in another process.
 #[test]
-fn a_client_warns_if_a_variable_overrides_its_file() {
-    const NAME: &str = "library::a_client_warns_if_a_variable_overrides_its_file";
-    const IS_CHILD: &str = "LSEQ_TEST_IS_CHILD";
-
-    if std::env::var_os(IS_CHILD).is_some() {
-        let log = tracing_subscriber::fmt().with_writer(std::io::stderr).finish();
-        tracing::subscriber::set_global_default(log).unwrap();
-        Client::from_env().create(true).connect_blocking().unwrap();
-        return;
-    }
-
-    let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml").with(IS_CHILD, "1");
+fn a_client_refuses_settings_that_may_mean_another_store() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", "store = 'sqlite:real.db'");
-    let mut child = env.isolate(Command::new(std::env::current_exe().unwrap()));
-    let shown = env.snapshot(&child.args(["--exact", NAME]).output().unwrap());
-    assert_contains!(shown, "1 passed", "LSEQ_STORE overrides `store` in lseq.toml");
+    assert_contains!(program(&env), "LSEQ_STORE and `store` in lseq.toml name different databases");
+
+    env.write("lseq.toml", "store = 'sqlite:./ids.db'");
+    assert_eq!(program(&env).trim(), "1");
+    assert_contains!(program(&env.with("LSEQ_CONFG", "real.toml")), "did you mean LSEQ_CONFIG?");
 }
 
 #[test]

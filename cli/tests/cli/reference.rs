@@ -73,11 +73,11 @@ fn url_parameters_are_valid_and_complete() {
 
 #[test]
 fn documented_keys_are_accepted() {
-    let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
+    let env = TestEnv::bare().with("LSEQ_CONFIG", "lseq.toml");
     for row in table("Configuration file") {
         env.write("lseq.toml", &row.join(" = "));
-        env.ok(&["init"]);
-        env.ok(&["doctor"]);
+        env.ok(&["init", "--store=sqlite:ids.db"]);
+        env.ok(&["doctor", "--store=sqlite:ids.db"]);
     }
 }
 
@@ -113,8 +113,8 @@ fn example_file_starts_a_server() {
 }
 
 #[test]
-fn misspelling_of_any_documented_variable_is_reported() {
-    let run = |name: &str| TestEnv::bare().with(name, "x").run(&["man", "list"]);
+fn misspelling_of_any_documented_variable_is_refused() {
+    let run = |name: &str| TestEnv::bare().with(name, "x").run(&["list"]);
     let names = CONFIGURATION.split('`').filter(|word| word.starts_with("LSEQ_"));
     for name in names.filter(|name| *name != "LSEQ_FENCING_TOKEN") {
         assert!(run(&format!("{name}S")).contains(&format!("did you mean {name}?")), "{name}");

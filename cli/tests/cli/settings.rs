@@ -56,8 +56,8 @@ fn flags_override_environment_and_file() {
     env.ok(&config);
     assert!(exists(&env.path("file.db")));
     let env = env.with("LSEQ_STORE", "sqlite:environment.db");
-    env.ok(&config);
-    assert!(exists(&env.path("environment.db")));
+    env.fails(2, "name different databases", &config);
+    assert!(!exists(&env.path("environment.db")));
     env.ok(&[&config[..], &["--store", "sqlite:option.db"]].concat());
     assert!(exists(&env.path("option.db")));
     let env = env.without("LSEQ_STORE").with("LSEQ_CONFIG", "lseq.toml");

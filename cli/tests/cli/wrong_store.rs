@@ -39,12 +39,16 @@ fn failed_commands_create_no_default_store() {
 
 #[test]
 #[cfg(all(unix, feature = "serve"))]
-fn a_server_that_cannot_listen_creates_no_default_store() {
+fn a_server_needs_a_named_store() {
     let env = TestEnv::bare();
-    let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let line = format!("serve --create orders --http {}", busy.local_addr().unwrap());
-    env.fails(1, "another server on this port", &words(&line));
+    let line = words("serve --create orders --http 127.0.0.1:0");
+    env.fails(2, "does not use the default file", &line);
     assert!(!exists(&env.path("data")));
+
+    env.ok(&words("alloc orders --create"));
+    env.fails(2, "sqlite:[FOLDER]/data/lseq/lseq.db", &line);
+    let server = crate::serve::Served::start(&env, &["--store", "sqlite:data/lseq/lseq.db"]);
+    assert_eq!(server.client().id(), 2);
 }
 
 #[test]
@@ -101,23 +105,81 @@ fn an_existing_default_store_does_not_hide_a_forgotten_configuration() {
 }
 
 #[test]
-fn a_variable_that_overrides_an_explicit_configuration_is_reported() {
+fn a_variable_cannot_replace_the_store_of_a_configuration() {
     let line = "alloc orders --create --config lseq.toml";
     let run = |url, line: &str| beside_a_configuration().with("LSEQ_STORE", url).run(&words(line));
 
-    assert_contains!(run("sqlite:other.db", line), "LSEQ_STORE overrides `store` in lseq.toml");
-    assert_eq!(run("sqlite:real.db", line), "1\n");
+    assert_contains!(run("sqlite:other.db", line), "--- exit 2", "run `unset LSEQ_STORE`");
+    assert_eq!(run("sqlite:./real.db", line), "1\n");
     assert_eq!(run("sqlite:other.db", &format!("{line} --store sqlite:third.db")), "1\n");
+
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
+    env.write("lseq.toml", "watermark_store = 'sqlite:marks.db'");
+    env.fails(2, "run `unset LSEQ_WATERMARK_STORE`", &words(line));
 }
 
 #[test]
-fn a_variable_that_overrides_the_file_of_another_variable_is_reported() {
-    let env = beside_a_configuration().with("LSEQ_CONFIG", "lseq.toml");
-    let env = env.with("LSEQ_STORE", "sqlite:other.db");
-    let line = words("alloc orders --create --quiet");
-    assert_contains!(env.run(&line), "1\n--- exit 0\n", "run `unset LSEQ_STORE`");
+fn a_variable_can_add_contact_points_but_not_change_the_cluster_or_the_keyspace() {
+    for (url, is_same) in [
+        ("cassandra://127.0.0.1:2,127.0.0.1:1/ids?dc=east", true),
+        ("cassandra://127.0.0.1:2/ids", false),
+        ("cassandra://127.0.0.1:1/trial", false),
+        ("cassandra://127.0.0.1:1/ids?prefix=trial_", false),
+    ] {
+        let env = TestEnv::bare().with("LSEQ_STORE", url);
+        env.write("lseq.toml", "store = 'cassandra://127.0.0.1:1/ids'");
+        let shown = env.run(&words("list --config lseq.toml --timeout 100ms"));
+        assert_eq!(shown.contains("name different databases"), !is_same, "{url}: {shown}");
+    }
+}
 
-    assert_eq!(env.without("LSEQ_STORE").run(&line), "1\n");
+#[test]
+fn a_misspelled_variable_does_not_lead_to_the_default_store() {
+    let env = TestEnv::bare().with("LSEQ_STOR", "sqlite:real.db");
+    env.fails(2, "did you mean LSEQ_STORE?", &words("alloc orders --create"));
+    assert!(!exists(&env.path("data")));
+}
+
+/// Returns an environment whose configuration is in `app/`, outside the working directory.
+fn with_configuration_elsewhere(text: &str) -> TestEnv {
+    let env = TestEnv::bare().with("LSEQ_CONFIG", "app/lseq.toml");
+    std::fs::create_dir(env.path("app")).unwrap();
+    env.write("app/lseq.toml", text);
+    env
+}
+
+#[test]
+fn paths_in_a_configuration_start_at_its_directory() {
+    let env = with_configuration_elsewhere("store = 'sqlite:ids.db'\nwatermark_dir = 'marks'");
+    assert_eq!(env.ok(&words("alloc orders --create")), "1\n");
+    assert!(exists(&env.path("app/marks")) && !exists(&env.path("ids.db")));
+
+    let mut inside = env.command(&words("alloc orders --config lseq.toml"));
+    assert_eq!(env.snapshot(&inside.current_dir(env.path("app")).output().unwrap()), "2\n");
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::symlink("app/lseq.toml", env.path("link.toml")).unwrap();
+        assert_eq!(env.ok(&words("alloc orders --config link.toml")), "3\n");
+    }
+
+    env.write(
+        "app/lseq.toml",
+        "store = 'cassandra://shop@127.0.0.1:1/ids'\npassword_file = 'absent'",
+    );
+    env.fails(2, "the password file [FOLDER]/app/absent", &["list"]);
+}
+
+#[test]
+fn a_relative_path_that_also_exists_in_the_working_directory_is_refused() {
+    let env = with_configuration_elsewhere("store = 'sqlite:ids.db'");
+    env.ok(&words("alloc orders --create --store sqlite:ids.db --watermark-dir marks"));
+    env.fails(2, "the working directory has [FOLDER]/ids.db", &words("alloc orders --create"));
+    assert!(!exists(&env.path("app/ids.db")));
+
+    env.write("app/lseq.toml", "store = 'sqlite:../ids.db'\nwatermark_dir = 'marks'");
+    env.fails(2, "the working directory has [FOLDER]/marks", &words("alloc orders"));
+    env.write("app/lseq.toml", "store = 'sqlite:../ids.db'\nwatermark_dir = '../marks'");
+    assert_eq!(env.ok(&words("alloc orders")), "2\n");
 }
 
 #[test]
@@ -138,11 +200,9 @@ fn commands_outside_the_hints_of_errors_name_the_configuration_once() {
 }
 
 #[test]
-fn naming_the_store_without_its_columns_causes_a_warning() {
+fn the_columns_in_the_working_directory_apply_only_to_their_own_store() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "store = 'sqlite:real.db'\n[columns]\norders = 'shop.orders.id'\n");
-    let warns = |line| env.run(&words(line)).contains("are not in use");
-    assert!(warns("init --quiet --store sqlite:real.db"));
-    assert!(!warns("init --store sqlite:other.db"));
-    assert!(!warns("init --config lseq.toml"));
+    env.fails(1, "shop.orders.id in [columns]", &words("create orders --store sqlite:real.db"));
+    assert_eq!(env.run(&words("alloc orders --create --store sqlite:other.db")), "1\n");
 }

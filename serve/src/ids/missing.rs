@@ -55,17 +55,7 @@ impl Ids {
             return error;
         }
 
-        let mut hint = known.hint(name, naming == Naming::SeparateKey);
-        if self.is_default_store {
-            // The sequence may exist in the store that was meant. Creating it here would repeat its
-            // IDs, so this must precede any such advice.
-            hint = format!(
-                "no store is configured, so this server uses the local file {}. If you meant \
-                 another store, restart the server with LSEQ_STORE or LSEQ_CONFIG. If you meant \
-                 that file: {hint}",
-                self.store.location().trim_start_matches("sqlite:")
-            );
-        }
+        let hint = known.hint(name, naming == Naming::SeparateKey);
         AllocError::Missing { hint, similar, error: Box::new(error) }
     }
 

@@ -78,8 +78,6 @@ pub(crate) struct Ids {
     /// The sequences that were read for that purpose, but had been dropped.
     dropped: Mutex<HashSet<SequenceName>>,
     names: NameCache,
-    /// Whether the store is the file that `lseq` uses if none is configured.
-    is_default_store: bool,
     pub(crate) volumes: Volumes,
     pub(crate) unreachable_nodes: UnreachableNodes,
 }
@@ -110,7 +108,6 @@ impl Ids {
             unused: Mutex::default(),
             dropped: Mutex::default(),
             names: NameCache::default(),
-            is_default_store: config.is_default_store,
             volumes: Volumes::default(),
             unreachable_nodes: UnreachableNodes::default(),
         }

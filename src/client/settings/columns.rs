@@ -12,8 +12,8 @@ use crate::values::SequenceName;
 
 impl Config {
     /// Returns the entries of `[columns]`.
-    pub(crate) fn id_columns(&self) -> Result<IdColumns, Error> {
-        let text = self.file.as_ref().map_or("", |(_, text)| text);
+    pub fn id_columns(&self) -> Result<IdColumns, Error> {
+        let Some((_, text)) = &self.file else { return Ok(self.default_columns.clone()) };
         let mut columns = Vec::new();
         for (key, value) in DeTable::parse_recoverable(text).0.get_ref() {
             if let DeValue::Table(table) = value.get_ref()

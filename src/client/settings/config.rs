@@ -1,4 +1,7 @@
 //! Looks settings up: in flags or code, then in the environment, then in the configuration file.
+//!
+//! A variable can be left over from other work, so it never replaces the file's database with
+//! another one.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -7,8 +10,12 @@ use std::time::Duration;
 
 use toml::de::{DeTable, DeValue};
 
-use super::variables::{password_variable, path_variable, read_file, read_password, variable};
+use super::paths::{self, Directory};
+use super::variables::{
+    password_variable, path_variable, read_file, read_password, reject_misspellings, variable,
+};
 use crate::error::{Error, invalid_setting};
+use crate::protocol::handle::IdColumns;
 use crate::runtime::TIMEOUT;
 use crate::text;
 
@@ -30,6 +37,12 @@ pub const KEYS: [&str; 14] = [
     "source_password_file",
 ];
 
+/// The settings that have a variable, but no key at the top of the configuration file.
+const OTHER_VARIABLES: [&str; 3] = ["config", "serve_password", "serve_password_file"];
+
+/// The keys on which a variable and the configuration file must agree.
+const DATABASES: [&str; 2] = ["store", "watermark_store"];
+
 /// The tables of the configuration file. The library reads only `[columns]`.
 const TABLES: [&str; 3] = ["serve", "doctor", "columns"];
 
@@ -44,7 +57,10 @@ pub struct Config {
     pub given_timeout: Option<Duration>,
     /// The configuration file and its text, if there is one.
     pub file: Option<(PathBuf, String)>,
+    /// The entries of `[columns]` that apply if there is no configuration file.
+    pub default_columns: IdColumns,
     in_file: BTreeMap<&'static str, String>,
+    directory: Directory,
 }
 
 /// A password, if there is one.
@@ -57,21 +73,26 @@ pub struct Password {
 }
 
 impl Config {
-    /// Reads the configuration file at `path`, or else the one that `LSEQ_CONFIG` names, if any.
+    /// Checks the names of the variables, and reads the configuration file at `path`, or else the
+    /// one that `LSEQ_CONFIG` names, if any.
     pub fn load(&mut self, path: Option<&Path>) -> Result<(), Error> {
-        let path = match path {
-            Some(path) => path.to_owned(),
-            None => match path_variable("LSEQ_CONFIG")? {
-                Some(path) => path,
-                None => return Ok(()),
-            },
-        };
+        let known: Vec<_> =
+            KEYS.iter().chain(&OTHER_VARIABLES).map(|key| variable_of(key)).collect();
+        reject_misspellings(&known)?;
 
+        match path {
+            Some(path) => self.read(path.to_owned()),
+            None => path_variable("LSEQ_CONFIG")?.map_or(Ok(()), |path| self.read(path)),
+        }
+    }
+
+    fn read(&mut self, path: PathBuf) -> Result<(), Error> {
         let message = format!("cannot read the configuration file {}", path.display());
         let hint = "set --config or LSEQ_CONFIG to a TOML file, or omit both";
         let text = read_file(&path, self.given_timeout.unwrap_or(TIMEOUT), message, hint)?;
 
         let parsed = parse(&text);
+        self.directory = Directory::of(&path)?;
         self.file = Some((path, text));
         self.in_file = parsed.map_err(|(at, problem)| self.problem_at(at, &problem))?;
         Ok(())
@@ -89,26 +110,59 @@ impl Config {
 
     /// Returns the value of one of the [`KEYS`].
     pub fn get(&self, key: &str) -> Result<Option<String>, Error> {
-        match self.given.get(key) {
-            Some(value) => Ok(Some(value.clone())),
-            None => Ok(variable(&variable_of(key))?.or_else(|| self.in_file.get(key).cloned())),
+        if let Some(value) = self.given.get(key) {
+            return Ok(Some(value.clone()));
         }
+        let name = variable_of(key);
+        let Some(value) = variable(&name)? else { return self.get_from_file(key) };
+
+        if let Some((file, _)) = &self.file
+            && DATABASES.contains(&key)
+            && !self.agrees_with(key, &value)
+        {
+            // Quote neither value, because a URL may contain a password.
+            let file = file.display();
+            let message = format!("{name} and `{key}` in {file} name different databases");
+            let hint = format!(
+                "nothing was changed; to use the file's database, run `unset {name}`. To use the \
+                 other one, remove the key from the file, or pass --{}",
+                key.replace('_', "-")
+            );
+            return Err(invalid_setting(message, Some(&hint)));
+        }
+        Ok(Some(value))
     }
 
-    /// Returns a warning if the environment gives `key` another value than the configuration file
-    /// does. It quotes neither value, because a URL may contain a password.
-    pub fn override_warning(&self, key: &str) -> Option<String> {
-        let (file, _) = self.file.as_ref().filter(|_| !self.given.contains_key(key))?;
-        let in_file = self.in_file.get(key)?;
-        let name = variable_of(key);
-        let in_environment = variable(&name).ok()??;
+    /// Returns whether the configuration file lacks `key`, or names the database at `url` there.
+    pub fn agrees_with(&self, key: &str, url: &str) -> bool {
+        let in_file = self.in_file.get(key).map(|in_file| self.directory.resolve_url(in_file));
+        in_file.is_none_or(|in_file| is_same_database(&in_file, url))
+    }
 
-        (text::value(in_file).ok() != text::value(&in_environment).ok()).then(|| {
-            format!(
-                "{name} overrides `{key}` in {}; to use the file's value, run `unset {name}`",
-                file.display()
-            )
-        })
+    /// Returns a value of the configuration file, with its paths resolved.
+    fn get_from_file(&self, key: &str) -> Result<Option<String>, Error> {
+        let Some(written) = self.in_file.get(key) else { return Ok(None) };
+        let (value, file): (_, fn(&str) -> Option<&str>) = match key {
+            "store" | "watermark_store" | "source" => {
+                (self.directory.resolve_url(written), paths::file_of)
+            }
+            "watermark_dir"
+                if !text::value(written).is_ok_and(|off| off.eq_ignore_ascii_case("off")) =>
+            {
+                (self.directory.resolve(written), |path| Some(path))
+            }
+            _ => return Ok(Some(written.clone())),
+        };
+
+        if let Some((written, resolved)) = file(written).zip(file(&value)) {
+            paths::reject_ambiguous(key, written, resolved)?;
+        }
+        Ok(Some(value))
+    }
+
+    /// Resolves a path that is written in the configuration file.
+    pub fn path_in_file(&self, path: &str) -> String {
+        self.directory.resolve(path)
     }
 
     /// Returns the timeout for one operation, if one is set.
@@ -150,10 +204,28 @@ impl Config {
             return Ok(Password { text, file });
         }
 
-        let file = self.in_file.get(&*file_key).map(|file| text::path(file)).transpose();
+        let file = self
+            .in_file
+            .get(&*file_key)
+            .map(|file| text::path(&self.path_in_file(file)))
+            .transpose();
         let file = file.map_err(|why| invalid_setting(format!("`{file_key}` {why}"), None))?;
         Ok(Password { text: self.in_file.get(key).cloned(), file })
     }
+}
+
+/// Returns whether two URLs certainly lead to the same database.
+fn is_same_database(url: &str, other: &str) -> bool {
+    if let Some((file, other)) = paths::file_of(url).zip(paths::file_of(other)) {
+        return paths::is_same(file, other);
+    }
+
+    #[cfg(feature = "cassandra")]
+    if let [Ok(one), Ok(other)] = [url, other].map(crate::store::cql::CqlOptions::from_url) {
+        let is_same_cluster = one.hosts.iter().any(|host| other.hosts.contains(host));
+        return is_same_cluster && one.keyspace == other.keyspace && one.prefix == other.prefix;
+    }
+    text::value(url).unwrap_or(url) == text::value(other).unwrap_or(other)
 }
 
 pub(super) fn variable_of(key: &str) -> String {

@@ -5,6 +5,7 @@
 
 mod columns;
 mod config;
+mod paths;
 mod variables;
 mod watermarks;
 

@@ -85,6 +85,7 @@ impl PlanArgs {
 
     /// Reads the plan, and connects to its source and to the store.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Connection)> {
+        context.require_named_store()?;
         let (plan, source, runner) = self.open(context)?;
         let connection = Connection::on(runner, context.existing_settings()?, IfMissing::Fail)?;
         Ok((plan, source, connection.after_skip()?))

@@ -48,17 +48,11 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
+        context.require_named_store()?;
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
         let if_missing = IfMissing::create_if(self.execute && !plan.is_seeded());
-        let settings = if self.execute || plan.is_seeded() {
-            context.settings_or(if_missing)?
-        } else {
-            context.settings_to_read()?
-        };
-        if self.execute {
-            context.reject_forgotten_config()?;
-        }
+        let settings = context.existing_settings()?;
         let connection = Connection::on(runner, settings, if_missing)?.after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = connection.wait(seed(&mut plan, &mut source, &connection.store, options))?;

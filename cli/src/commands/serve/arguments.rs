@@ -143,7 +143,10 @@ impl Args {
 
         for Setting { line, name, values } in &tables.serve {
             for value in values {
-                args.set(name, value).map_err(|problem| {
+                let is_path =
+                    ["password_file", "tls_cert", "tls_key", "history"].contains(&&**name);
+                let value = if is_path { config.path_in_file(value) } else { value.clone() };
+                args.set(name, &value).map_err(|problem| {
                     let file =
                         config.file.as_ref().map_or(Path::new(""), |(path, _)| path).display();
                     Failure::usage(format!("{file}, {line}: `{name}`: {problem}"))

@@ -26,10 +26,6 @@ use crate::history::History;
 use crate::signals::Signals;
 use crate::{logging, status_line};
 
-const DEFAULT_STORE_WARNING: &str = "this server issues IDs from the default file, so they can \
-    repeat the IDs of any other store; unless this is a trial, restart it with --store, LSEQ_STORE \
-    or LSEQ_CONFIG";
-
 impl Args {
     /// Validates the options, connects to the store, creates the sequences in `--create`, and
     /// serves until a signal stops the server.
@@ -59,13 +55,7 @@ impl Args {
         let log = if context.printer.is_quiet() { "error" } else { defaults };
         logging::start(log, context.printer, logging::Process::Server)?;
 
-        // Binding needs a store. A busy port or a bad certificate must not leave a default one.
-        if let Some(settings) = context.temporary_settings()? {
-            let empty = context.connect_with(settings, IfMissing::Create)?;
-            let config = self.server_config(&file, options.clone(), &password);
-            empty.wait(Server::bind_with(empty.store.clone(), config)).map_err(to_failure)?;
-        }
-
+        context.require_named_store()?;
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
@@ -76,14 +66,8 @@ impl Args {
         )?;
         create_watermark_directory(&connection);
 
-        let is_default_store = context.selected_default()?.is_some();
-        if is_default_store {
-            context.printer.important_warning(DEFAULT_STORE_WARNING);
-        }
-
         // Build the configuration again, because `options` now includes the history recorder.
         let config = self.server_config(&file, options.clone(), &password);
-        let config = config.default_store(is_default_store);
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         create(&connection, to_create)?;

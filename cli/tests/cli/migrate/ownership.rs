@@ -260,12 +260,12 @@ fn rollback_drops_nothing_until_the_source_can_resume() {
 
 /// A cron job may lack the variables that are set in the operator's shell.
 #[test]
-fn steps_do_not_create_a_default_store() {
+fn steps_need_a_named_store() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     let env = env.without("LSEQ_STORE");
-    for step in [&VERIFY[..], &FENCE, &ROLLBACK] {
-        env.fails(1, "lseq.db", step);
+    for step in [&SEED[..], &VERIFY, &FENCE, &ROLLBACK] {
+        env.fails(2, "does not use the default file", step);
     }
     assert!(!crate::env::exists(&env.path("data")));
 }
