@@ -23,7 +23,7 @@ pub(super) async fn advance(
     name: &SequenceName,
     advance: Advance,
 ) -> Result<Advanced, Error> {
-    check_columns(catalog, name, advance).await?;
+    let advance = check_columns(catalog, name, advance).await?;
     let admission =
         if may_wait_for_disks(advance) { Some(admission::enter(catalog).await?) } else { None };
 
@@ -51,22 +51,26 @@ pub(super) async fn advance(
     Ok(advanced)
 }
 
-/// Fails if `advance` would give a sequence a new row that is behind its configured columns.
+/// Fails if `advance` would give a sequence a new row that is behind its listed columns. Otherwise
+/// returns it with the limit that they set for that row.
 async fn check_columns(
     catalog: &Catalog,
     name: &SequenceName,
     advance: Advance,
-) -> Result<(), Error> {
+) -> Result<Advance, Error> {
     // A recovery scans the columns by itself.
-    let Some(definition) = advance.recreate.filter(|_| !advance.is_recovery) else { return Ok(()) };
-    if !columns::is_configured(&catalog.store, name) {
-        return Ok(());
-    }
-    let (None, _) = catalog.read_row(name).await? else { return Ok(()) };
+    let is_listed = !advance.is_recovery && columns::is_configured(&catalog.store, name);
+    let Some(definition) = advance.recreate.filter(|_| is_listed) else { return Ok(advance) };
+    let (None, _) = catalog.read_row(name).await? else { return Ok(advance) };
 
-    let value = definition.furthest(definition.initial_value(), advance.above);
-    let new = NewSequence { name: name.clone(), definition, value, is_per_key: false };
-    columns::check(catalog, &new).await
+    let new = NewSequence {
+        name: name.clone(),
+        definition,
+        value: definition.furthest(definition.initial_value(), advance.above),
+        is_per_key: false,
+        has_explicit_start: true,
+    };
+    Ok(advance.recreate(columns::check(catalog, &new).await?))
 }
 
 fn may_wait_for_disks(advance: Advance) -> bool {

@@ -53,8 +53,8 @@ impl Creation {
         catalog: &Catalog,
         name: SequenceName,
     ) -> Result<Created, Error> {
-        self.check_columns(catalog, &name).await?;
-        let created = self.write(catalog, &name).await?;
+        let definition = self.check_columns(catalog, &name).await?;
+        let created = self.write(catalog, &name, definition).await?;
         self.await_disk(catalog, &name).await?;
         Ok(created)
     }
@@ -73,14 +73,15 @@ impl Creation {
         for name in names.iter().skip(1) {
             self.check(catalog, name).await?;
         }
+        let mut checked = Vec::new();
         for name in names {
-            self.check_columns(catalog, name).await?;
+            checked.push((name, self.check_columns(catalog, name).await?));
         }
 
         // An interrupted write can leave a sequence without its row, so only one runs at a time.
         let mut report = CreationReport::default();
-        for name in names {
-            match self.write(catalog, name).await {
+        for (name, definition) in checked {
+            match self.write(catalog, name, definition).await {
                 Ok(created) => report.done.push(created),
                 Err(error) if report.done.is_empty() => return Err(error),
                 Err(error) => {
@@ -117,14 +118,14 @@ impl Creation {
         let mut checked = Vec::new();
         for name in names {
             match self.check_columns(catalog, name).await {
-                Ok(()) => checked.push(name),
+                Ok(definition) => checked.push((name, definition)),
                 Err(error) => report(name, error)?,
             }
         }
 
         let mut waits = Vec::new();
-        for name in checked {
-            match self.write(catalog, name).await {
+        for (name, definition) in checked {
+            match self.write(catalog, name, definition).await {
                 Ok(_) => waits.push(self.await_disk(catalog, name)),
                 Err(error) => report(name, error)?,
             }
@@ -132,28 +133,40 @@ impl Creation {
         try_join_all(waits).await.map(drop)
     }
 
-    /// Fails if the sequence is new, and would repeat an ID in a column that the configuration
-    /// lists for it. Creates nothing.
+    /// Fails if the sequence is new, and could repeat an ID in the application's tables. Otherwise
+    /// returns the definition to create it with, which its columns may limit. Creates nothing.
     #[boxed]
-    pub async fn check_columns(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
-        if !columns::is_configured(&catalog.store, name) {
-            return Ok(());
+    pub async fn check_columns(
+        self,
+        catalog: &Catalog,
+        name: &SequenceName,
+    ) -> Result<Definition, Error> {
+        let Self { definition, is_per_key, .. } = self;
+        if !columns::needs_check(&catalog.store, name, definition) {
+            return Ok(definition);
         }
         let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
         if protocol.read_creation(deadline).await?.is_some() {
-            return Ok(());
+            return Ok(definition);
         }
 
-        let Self { definition, is_per_key, .. } = self;
-        let value = definition.initial_value();
-        let new = NewSequence { name: name.clone(), definition, value, is_per_key };
-        let Err(refusal) = columns::check(catalog, &new).await else { return Ok(()) };
+        let new = NewSequence {
+            name: name.clone(),
+            definition,
+            value: definition.initial_value(),
+            is_per_key,
+            has_explicit_start: definition.has_explicit_start(),
+        };
+        let refusal = match columns::check(catalog, &new).await {
+            Ok(limited) => return Ok(limited),
+            Err(refusal) => refusal,
+        };
 
         // The rows may come from a client that has created the sequence in the meantime. Or the
         // store has lost it, and its watermarks allow a repair or call for a full recovery.
         match catalog.get(name).await {
             Err(Error::NotFound { .. }) => Err(refusal),
-            found => found.map(drop),
+            found => found.map(|_| definition),
         }
     }
 
@@ -162,7 +175,7 @@ impl Creation {
         admission::await_replicas(catalog, name).await?;
         match catalog.get(name).await {
             // For a sequence that exists, a write only compares it with the request.
-            Ok(_) => return self.write(catalog, name).await.map(drop),
+            Ok(_) => return self.write(catalog, name, self.definition).await.map(drop),
             Err(Error::NotFound { .. }) => name.check_new()?,
             Err(error) => return Err(error),
         }
@@ -177,14 +190,20 @@ impl Creation {
         }
     }
 
+    /// Creates the sequence with `definition`, or compares an existing one with the request.
     #[boxed]
-    async fn write(self, catalog: &Catalog, name: &SequenceName) -> Result<Created, Error> {
+    async fn write(
+        self,
+        catalog: &Catalog,
+        name: &SequenceName,
+        definition: Definition,
+    ) -> Result<Created, Error> {
         admission::await_replicas(catalog, name).await?;
         let created = if self.is_per_key {
-            per_key::create(catalog, name, self.definition).await?
+            per_key::create(catalog, name, definition).await?
         } else {
             let create = |operation: Operation| async move {
-                operation.create(operation.protocol.new_row(self.definition)?).await
+                operation.create(operation.protocol.new_row(definition)?).await
             };
             catalog.run(name, create).await?
         };
@@ -208,10 +227,12 @@ impl Creation {
             return Err(Error::AlreadyExists { sequence, location });
         }
 
+        let satisfies =
+            |row: &Row, wanted| columns::satisfies(&catalog.store, &sequence, row, wanted);
         match (self.is_per_key, row.is_per_key()) {
             (false, true) => Err(Error::KeyRequired { sequence }),
             (true, false) => Err(Error::NotPerKey { sequence }),
-            (false, false) if row.satisfies(&self.definition) => Ok(()),
+            (false, false) if satisfies(row, self.definition) => Ok(()),
             (false, false) => {
                 let found = row.definition();
                 Err(Error::DefinitionMismatch { sequence, expected: self.definition, found })
@@ -220,7 +241,7 @@ impl Creation {
                 // Keys are always strict, whether or not the request says so.
                 let expected = self.definition.to_strict();
                 let found = row.definition().to_strict();
-                if found != expected {
+                if !satisfies(&Row { definition: Some(found), ..*row }, expected) {
                     return Err(Error::DefinitionMismatch { sequence, expected, found });
                 }
                 Ok(())

@@ -133,8 +133,15 @@ impl Catalog {
     /// This takes two conditional writes, and reads that need every replica unless the store has
     /// declared a watermark store. It also reads and raises the durable watermarks.
     ///
-    /// The catalog of a [`Client`](crate::Client) first reads the columns that its configuration
-    /// lists for the sequence. That can scan whole tables, and each page has its own timeout.
+    /// On a cluster, the sequence must not start inside the IDs of an existing table:
+    ///
+    /// - The catalog of a [`Client`](crate::Client) reads the columns that its configuration lists
+    ///   for the sequence, and limits the definition to the IDs that they can hold. That can scan
+    ///   whole tables, and each page has its own timeout.
+    /// - If none is listed, no table of the same name may have IDs in its primary key.
+    ///
+    /// With an explicit [`start_value`](crate::DefinitionBuilder::start_value), only the listed
+    /// columns that exist and that this role may read are checked.
     ///
     /// # Errors
     ///

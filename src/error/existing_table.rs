@@ -6,7 +6,7 @@ use crate::values::{Definition, SequenceName};
 /// With fewer IDs left, a recovery refuses its usual gap, which would take more than 1% of them.
 const ROOM_FOR_GAP: u64 = 100_000_000;
 
-/// A sequence that the configuration lists under `[columns]`.
+/// A sequence whose columns were guessed, or are listed under `[columns]`.
 #[derive(Clone, Copy)]
 pub(super) struct ExistingTable<'a> {
     pub(super) name: &'a SequenceName,
@@ -19,6 +19,16 @@ pub(super) struct ExistingTable<'a> {
 }
 
 impl ExistingTable<'_> {
+    /// Like [`hint`](Self::hint), but also says how to overrule a wrong guess.
+    pub(super) fn hint_for_guess(self) -> String {
+        let import = if self.is_per_key { " or you will import its counters," } else { "" };
+        format!(
+            "{}. If the sequence is not meant for that table,{import} pass its first ID to \
+             `lseq create` with --start, or to `start_value` in Rust",
+            self.hint()
+        )
+    }
+
     /// Names the command that continues the table's IDs, and the gap that it leaves.
     pub(super) fn hint(self) -> String {
         let Self { name, columns, definition, is_per_key, id } = self;

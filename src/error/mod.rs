@@ -294,8 +294,12 @@ pub enum Error {
         source: StoreError,
     },
     /// A new sequence would repeat an ID in a column that the configuration file lists for it under
-    /// `[columns]`. Nothing was changed.
-    #[error("sequence `{sequence}` was not created, because it would repeat ID {id} in {column}")]
+    /// `[columns]`, or a table of the same name already has IDs. Nothing was changed.
+    #[error("sequence `{sequence}` was not created, because {}", if *is_guessed {
+        format!("{column} already has IDs, such as {id}")
+    } else {
+        format!("it would repeat ID {id} in {column}")
+    })]
     #[non_exhaustive]
     IdInUse {
         /// The sequence's name.
@@ -308,8 +312,10 @@ pub enum Error {
         definition: Definition,
         /// Whether a per-key sequence was requested.
         is_per_key: bool,
-        /// All the columns that the configuration lists for the sequence.
+        /// All the columns that are listed for the sequence, or the guessed ones that have IDs.
         columns: Box<[String]>,
+        /// Whether the columns were guessed from the sequence's name.
+        is_guessed: bool,
     },
 }
 
@@ -437,9 +443,18 @@ impl Error {
                 "{} shows its definition; use `create_if_missing` to accept an identical sequence",
                 Suggestion::Status(sequence.as_str())
             ),
-            &Self::IdInUse { ref sequence, ref columns, definition, is_per_key, id, .. } => {
+            &Self::IdInUse {
+                ref sequence,
+                ref columns,
+                definition,
+                is_per_key,
+                id,
+                is_guessed,
+                ..
+            } => {
                 let id = Some(id);
-                ExistingTable { name: sequence, columns, definition, is_per_key, id }.hint()
+                let table = ExistingTable { name: sequence, columns, definition, is_per_key, id };
+                if is_guessed { table.hint_for_guess() } else { table.hint() }
             }
             Self::DefinitionMismatch { sequence, found, .. } => format!(
                 "a definition is immutable, but {} widens its bounds, provided no other system \

@@ -48,6 +48,8 @@ pub struct SequenceBuilder {
     expected: Option<Definition>,
     /// Whether a missing sequence is created, by default with the default definition.
     pub(super) create: bool,
+    /// The expected definition, as far as the columns of a new sequence can hold its IDs.
+    limited: Option<Definition>,
     entropy: Arc<dyn Entropy>,
     tag: Option<[u8; 6]>,
     pub(super) recorder: MaybeRecorder,
@@ -86,6 +88,7 @@ impl SequenceBuilder {
             not_below: None,
             expected: None,
             create: false,
+            limited: None,
             entropy: Arc::new(OsEntropy),
             tag: None,
             recorder: MaybeRecorder::default(),
@@ -239,7 +242,7 @@ impl SequenceBuilder {
     /// definition. By default, opening a missing sequence fails with [`Error::NotFound`].
     ///
     /// A sequence that lost its row is never recreated: opening fails with [`Error::Stopped`].
-    /// Like [`Catalog::create`], a creation first reads the sequence's configured columns, and may
+    /// Like [`Catalog::create`], a creation first reads the application's tables, and may
     /// fail with [`Error::IdInUse`].
     pub fn create_if_missing(mut self, definition: Definition) -> Self {
         self.create = true;
@@ -291,9 +294,10 @@ impl SequenceBuilder {
 
     async fn open(&self) -> Result<Sequence, Error> {
         // Reading the columns can outlast the timeout, so it happens between two attempts.
+        let definition = self.expected.unwrap_or_default();
         if self.create
             && let Ok(name) = &self.name
-            && columns::is_configured(&self.store, name)
+            && columns::needs_check(&self.store, name, definition)
         {
             let existing = Self { create: false, ..self.clone() };
             match existing.try_open().await {
@@ -301,9 +305,9 @@ impl SequenceBuilder {
                 opened => return opened,
             }
 
-            let definition = self.expected.unwrap_or_default();
             let creation = Creation { definition, is_per_key: false, may_exist: true };
-            creation.check_columns(&self.catalog(), name).await?;
+            let limited = Some(creation.check_columns(&self.catalog(), name).await?);
+            return Self { limited, ..self.clone() }.try_open().await;
         }
         self.try_open().await
     }
@@ -406,8 +410,9 @@ impl SequenceBuilder {
             return Ok(row);
         }
         if self.create {
+            let definition = self.limited.or(self.expected).unwrap_or_default();
             // It does not matter whether this client or a concurrent one creates the sequence.
-            protocol.create(protocol.new_row(self.expected.unwrap_or_default())?, deadline).await?;
+            protocol.create(protocol.new_row(definition)?, deadline).await?;
         }
         protocol.find_checked(deadline).await?.ok_or_else(|| protocol.not_found())
     }
@@ -419,7 +424,9 @@ impl SequenceBuilder {
         if row.is_per_key() {
             return Err(Error::KeyRequired { sequence });
         }
-        if let Some(expected) = self.expected.filter(|expected| !row.satisfies(expected)) {
+        if let Some(expected) = self.expected
+            && !columns::satisfies(&self.store, name, row, expected)
+        {
             return Err(Error::DefinitionMismatch { sequence, expected, found });
         }
 

@@ -47,6 +47,19 @@ impl ColumnType {
         }
     }
 
+    /// Returns `definition` with an end that the type can hold, or `None` if its first IDs do not
+    /// fit.
+    pub(crate) fn limit(self, definition: Definition) -> Option<Definition> {
+        let ids = self.ids();
+        let (min, max) = (definition.min_value(), definition.max_value());
+        let limited = if definition.increment_by() > 0 {
+            definition.with_bounds(min, max.min(*ids.end()))
+        } else {
+            definition.with_bounds(min.max(*ids.start()), max)
+        };
+        limited.ok().filter(|limited| ids.contains(&limited.start_value()))
+    }
+
     /// Returns how many IDs a sequence at `value` can issue before one does not fit.
     pub(crate) fn room(self, definition: Definition, value: i64) -> u64 {
         let ids = self.ids();
@@ -148,6 +161,22 @@ mod tests {
             |value| ColumnType::Int.compare("id", Definition::default(), value).unwrap().advice();
         assert!(!advice(21_317).contains(NarrowColumn::REMEDY));
         assert!(advice(2_000_000_000).contains(NarrowColumn::REMEDY));
+    }
+
+    #[test]
+    fn a_limit_only_moves_the_end_closer() {
+        let new = || Definition::builder().min_value(i64::MIN + 1).start_value(1);
+        for (builder, end) in [
+            (new(), Some(i32::MAX.into())),
+            (new().max_value(9).increment_by(-1), Some(i32::MIN.into())),
+            (new().max_value(999), Some(999)),
+            (new().start_value(1 << 31), None),
+            (new().start_value(-(1 << 32)), None),
+        ] {
+            let definition = builder.build().unwrap();
+            assert_eq!(ColumnType::Int.limit(definition).map(|limited| limited.end()), end);
+            assert_eq!(ColumnType::BigInt.limit(definition), Some(definition));
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Validated sequence definitions.
 
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::num::NonZeroI64;
 
 use super::range::{self, IdRange};
@@ -30,6 +31,26 @@ pub struct Definition {
     min_value: i64,
     max_value: i64,
     strict: bool,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    start: StartOrigin,
+}
+
+/// Who has chosen the start. This matters only to a creation and is not stored, so it never makes
+/// two definitions differ.
+#[derive(Clone, Copy, Debug, Eq)]
+enum StartOrigin {
+    Default,
+    Explicit,
+}
+
+impl PartialEq for StartOrigin {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Hash for StartOrigin {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// The reason a [`Definition`] is invalid.
@@ -76,7 +97,14 @@ pub enum InvalidDefinition {
 impl Default for Definition {
     /// Returns PostgreSQL's default: 1, 2, 3 and so on up to `i64::MAX`.
     fn default() -> Self {
-        Self { start_value: 1, increment_by: ONE, min_value: 1, max_value: i64::MAX, strict: false }
+        Self {
+            start_value: 1,
+            increment_by: ONE,
+            min_value: 1,
+            max_value: i64::MAX,
+            strict: false,
+            start: StartOrigin::Default,
+        }
     }
 }
 
@@ -99,6 +127,11 @@ impl Definition {
     /// Returns the first ID.
     pub const fn start_value(&self) -> i64 {
         self.start_value
+    }
+
+    /// Returns whether the user has chosen the first ID, and so vouches that it is unused.
+    pub(crate) const fn has_explicit_start(&self) -> bool {
+        matches!(self.start, StartOrigin::Explicit)
     }
 
     /// Returns the step between IDs, which is negative for a descending sequence.
@@ -259,7 +292,7 @@ fn percent_consumed(total: u64, remaining: u64) -> f64 {
 
 impl fmt::Display for Definition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { start_value, increment_by, min_value, max_value, strict } = self;
+        let Self { start_value, increment_by, min_value, max_value, strict, .. } = self;
         write!(f, "start {start_value} increment {increment_by} min {min_value} max {max_value}")?;
         if *strict { f.write_str(" strict") } else { Ok(()) }
     }
@@ -279,6 +312,9 @@ pub struct DefinitionBuilder {
 
 impl DefinitionBuilder {
     /// Sets the first ID. Defaults to `min_value` if ascending and `max_value` if descending.
+    ///
+    /// Setting it also tells [`Catalog::create`](crate::Catalog::create) that you know where the
+    /// existing IDs end.
     pub fn start_value(mut self, id: i64) -> Self {
         self.start_value = Some(id);
         self
@@ -334,8 +370,10 @@ impl DefinitionBuilder {
         let min_value = self.min_value.unwrap_or(if ascending { 1 } else { type_min });
         let max_value = self.max_value.unwrap_or(if ascending { type_max } else { -1 });
         let start_value = self.start_value.unwrap_or(if ascending { min_value } else { max_value });
+        let start = self.start_value.map_or(StartOrigin::Default, |_| StartOrigin::Explicit);
 
-        Definition { start_value, increment_by, min_value, max_value, strict: self.strict }.check()
+        Definition { start_value, increment_by, min_value, max_value, strict: self.strict, start }
+            .check()
     }
 }
 

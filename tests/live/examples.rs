@@ -3,13 +3,22 @@
 use std::process::Command;
 
 use lamport_seq::{Catalog, Definition};
-use test_support::{example, replicas, run_example};
+use test_support::{assert_contains, example, replicas, run_example};
+use tokio::sync::Mutex;
 
 use crate::support::{Keyspace, contact_points};
+
+/// Held while a table `orders` exists. Its rows keep any store from starting that sequence at 1.
+static ORDERS: Mutex<()> = Mutex::const_new(());
+
+async fn drop_orders(keyspace: &Keyspace) {
+    keyspace.execute(&format!("DROP TABLE {}.orders", keyspace.name)).await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_existing_session_example() {
+    let _orders = ORDERS.lock().await;
     let keyspace = Keyspace::create(replicas()).await;
     let node = &contact_points()[0];
     let name = keyspace.name.clone();
@@ -20,6 +29,11 @@ async fn live_existing_session_example() {
         "order 101\n",
         "a restart burns a block"
     );
+
+    let mut other_store = Command::new(example("existing_session"));
+    let output = other_store.envs(environment).env("LSEQ_STORE", "sqlite:ids.db").output().unwrap();
+    assert_contains!(String::from_utf8_lossy(&output.stderr), "names another store");
+    drop_orders(&keyspace).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,6 +53,7 @@ retry: same outcome
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_tutorial_stores_orders() {
+    let _orders = ORDERS.lock().await;
     let keyspace = Keyspace::create(replicas()).await;
     let definition = Definition::builder().start_value(1001).build().unwrap();
     Catalog::new(&keyspace.connect().await).create("orders", definition).await.unwrap();
@@ -58,4 +73,5 @@ async fn live_tutorial_stores_orders() {
             "{transcript}"
         );
     }
+    drop_orders(&keyspace).await;
 }

@@ -23,8 +23,10 @@ use crate::skip_obstacles;
 /// Several sequences get the same definition, and share one wait for the cluster's disks. If one of
 /// the names cannot be used, none is created.
 ///
-/// If the configuration file lists the sequence under `[columns]`, this first reads those tables,
-/// and refuses to create a sequence that would repeat one of their IDs.
+/// A sequence is refused if it would repeat an ID in a column that the configuration file lists for
+/// it under `[columns]`, and ends where the narrowest of them does. Without --start, it is also
+/// refused if such a column cannot be read, or if none is listed and a table of the same name on
+/// the cluster has IDs.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq create tickets --start 5001  Continue after existing IDs
@@ -184,8 +186,11 @@ fn warn_of_obstacles(sequences: &[Created], context: &Context, connection: &Conn
     skip_obstacles::warn_of(context, connection, &obstacles);
 }
 
-fn show(created: &Created, definition: Definition, printer: Printer) -> Result<(), OutputError> {
+fn show(created: &Created, requested: Definition, printer: Printer) -> Result<(), OutputError> {
     let Created { name, row, is_new } = created;
+    // The sequence's columns may have limited it. An adopted row stores no definition.
+    let definition =
+        row.definition.filter(|stored| stored.end() != requested.end()).unwrap_or(requested);
     let object = json!({ "sequence": name.as_str(), "created": is_new });
     let object = definition::merge([object, json!(definition), definition::kind(row.is_per_key())]);
 

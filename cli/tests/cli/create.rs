@@ -50,16 +50,15 @@ fn one_unusable_name_prevents_every_creation() {
 }
 
 #[test]
-fn a_new_sequence_with_a_configured_column_points_to_the_recovery() {
+fn a_file_cannot_read_a_listed_column_so_it_needs_a_start() {
     let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", "[columns]\norders = 'shop.orders.id'");
-    let warnings = || {
-        let shown = env.run(&["create", "orders", "users", "--if-not-exists"]);
-        shown.matches("docs/guides/recovery.md").count()
-    };
+    env.fails(1, "with --start", &["create", "users", "orders"]);
+    assert_eq!(env.ok(&["list", "--json"]), "");
 
-    assert_eq!(warnings(), 1);
-    assert_eq!(warnings(), 0, "the sequence exists already");
+    env.ok(&["create", "orders", "--start=1"]);
+    env.ok(&["create", "orders", "users", "--if-not-exists"]);
+    assert_eq!(env.run(&["alloc", "orders", "--create"]), "1\n");
 }
 
 #[test]

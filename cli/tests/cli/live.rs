@@ -30,6 +30,9 @@ pub(crate) fn url(keyspace: &str) -> String {
 }
 
 /// A keyspace name private to one test. The keyspace is dropped afterward.
+///
+/// A creation looks for a table of the same name in every keyspace, so do not name a table like a
+/// sequence of another test.
 pub(crate) struct Live {
     pub(crate) env: TestEnv,
     keyspace: String,

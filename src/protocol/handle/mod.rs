@@ -124,6 +124,12 @@ impl StoreHandle {
         &self.0.id_columns
     }
 
+    /// Returns the columns that the configuration lists for one sequence.
+    pub(crate) fn columns_of(&self, name: &SequenceName) -> impl Iterator<Item = &str> {
+        let own = self.id_columns().iter().filter(move |(sequence, _)| sequence == name);
+        own.map(|(_, column)| column.as_str())
+    }
+
     /// Returns a new handle with the same store and watermark locations, but without the rows and
     /// stops that this one remembers.
     #[must_use]

@@ -185,7 +185,7 @@ pub(super) fn is_read_failure(error: &StoreError) -> bool {
 }
 
 /// Returns whether a read was rejected because the role lacks the `SELECT` privilege.
-pub(super) fn is_select_denied(error: &StoreError) -> bool {
+pub(crate) fn is_select_denied(error: &StoreError) -> bool {
     let reason = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
     !error.is_transient() && reason.to_ascii_lowercase().contains("no select permission")
 }

@@ -79,7 +79,7 @@ async fn live_lease_table_is_required_only_for_leases() {
     let keyspace = Keyspace::create(replicas()).await;
     keyspace.execute(&format!("DROP TABLE {}.leases", keyspace.name)).await;
     let store = keyspace.connect().await;
-    assert_eq!(blocks_of_ten(&store, "orders").await.unwrap().next_id().await.unwrap(), 1);
+    assert_eq!(blocks_of_ten(&store, "jobs").await.unwrap().next_id().await.unwrap(), 1);
     let error = Lease::acquire(&store, "job").no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Refused { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("lseq init"), "{error:?}");

@@ -1,7 +1,8 @@
-//! A creation first reads the tables that `[columns]` names.
+//! A creation first reads the tables that `[columns]` names, or else those of the same name.
 
 use std::process::Command;
 
+use lamport_seq::{Client, Definition, Error};
 use scylla::errors::DbError;
 use scylla::statement::Consistency;
 use test_support::mock_cql::{Cluster, MockNode, SAFE, collection};
@@ -9,7 +10,7 @@ use test_support::{assert_contains, example};
 use tokio::runtime::Runtime;
 
 use crate::env::{TestEnv, assert_distinct, finish, ids};
-use crate::live::{Live, plain};
+use crate::live::{Live, plain, url};
 use crate::serve::Served;
 
 /// A store beside an application's table, and a host that keeps no watermarks.
@@ -71,6 +72,7 @@ fn live_only_a_sequence_that_would_repeat_an_id_is_refused() {
     }
     env.fails(1, "would repeat ID -7 in", &words("create down --increment=-1"));
     env.fails(1, "di does not exist", &words("create typo"));
+    env.fails(1, "data_new.id does not exist", &words("alloc future --create"));
     let library = env.isolate(Command::new(example("quick_start"))).output().unwrap();
     assert_contains!(env.snapshot(&library), "IdInUse");
     assert_eq!(env.ok(&["list", "--json"]), "");
@@ -80,11 +82,11 @@ fn live_only_a_sequence_that_would_repeat_an_id_is_refused() {
         "create odd --increment=2",
         "create small --max=499",
         "create down --increment=-1 --start=-8",
+        "create future --start=1",
     ] {
-        assert!(!env.run(&words(command)).contains("was not read"), "{command}");
+        env.ok(&words(command));
     }
-    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 4);
-    assert_contains!(env.run(&words("create future")), "exit 0", "data_new.id does not exist");
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 5);
     assert_eq!(env.ok(&words("alloc orders --create")), "501\n");
     let server = Served::start(env, &[]);
     assert_contains!(server.client().request("INCR tickets:acme"), "--per-key --strict --complete");
@@ -110,6 +112,94 @@ fn live_rows_of_a_concurrent_creator_are_no_reason_to_refuse() {
     assert_distinct(issued);
 }
 
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_a_table_of_the_same_name_needs_an_explicit_start() {
+    let live = Live::ready();
+    let env = &live.env;
+    let suffix = env.name().to_lowercase();
+    let named =
+        |text: &str| text.replace('#', &suffix).replace('$', &format!("\"{}\"", live.keyspace()));
+    let statements = [
+        "CREATE TABLE $.full_# (id bigint PRIMARY KEY)",
+        "CREATE TABLE $.empty_# (id bigint PRIMARY KEY)",
+        "CREATE TABLE $.clustered_# (customer int, id bigint, PRIMARY KEY (customer, id))",
+        "CREATE TABLE $.keyed_# (tenant text, n int, PRIMARY KEY (tenant, n))",
+        "INSERT INTO $.full_# (id) VALUES (3)",
+        "INSERT INTO $.clustered_# (customer, id) VALUES (1, 70)",
+        "INSERT INTO $.keyed_# (tenant, n) VALUES ('acme', 8)",
+    ];
+    plain(&statements.map(named)).unwrap();
+
+    for (command, found) in [
+        ("create other FULL_#", "full_#.id already has IDs, such as 3"),
+        ("alloc full_# --create", "full_#.id already has IDs"),
+        ("serve --http=127.0.0.1:0 --create=full_#", "full_#.id already has IDs"),
+        ("create clustered_#", "clustered_#.id already has IDs, such as 70"),
+        ("alloc keyed_# --key=acme --create", "keyed_#.n:tenant already has IDs"),
+    ] {
+        env.fails(1, &named(found), &words(&named(command)));
+    }
+    let client = live_client(&live);
+    let open =
+        |definition| client.sequence(named("full_#")).create_if_missing(definition).open_blocking();
+    assert!(matches!(open(Definition::default()), Err(Error::IdInUse { id: 3, .. })));
+    assert_eq!(env.ok(&["list", "--json"]), "");
+
+    // An ordinary sequence cannot supply a primary key that has a number for each tenant.
+    for name in ["empty_#", "keyed_#"] {
+        assert_eq!(env.ok(&["alloc", &named(name), "--create"]), "1\n");
+    }
+    let explicit = Definition::builder().start_value(1).build().unwrap();
+    assert_eq!(open(explicit).unwrap().blocking_next_id().unwrap(), 1);
+    env.ok(&["create", &named("full_#"), "--if-not-exists"]);
+
+    let refusal = env.run(&["create", &named("clustered_#")]);
+    let command = refusal.split('`').find(|text| text.starts_with("lseq recover")).unwrap();
+    env.ok(&[&words(&command.replace('\'', ""))[1..], &["--wait=0s"]].concat());
+    assert_eq!(env.ok(&["alloc", &named("clustered_#")]), "1000071\n");
+}
+
+fn live_client(live: &Live) -> Client {
+    Client::connect(url(live.keyspace())).watermark_dir("off").connect_blocking().unwrap()
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_an_int_column_limits_every_new_sequence() {
+    let shop = Shop::new(
+        "orders = ['$.id', '$.n']\na = '$.n'\nb = '$.n'\nc = '$.n:tenant'\ndown = '$.n'\n\
+         late = '$.n'\nwide = '$.id'",
+    );
+    let env = &shop.env;
+    for _ in 0..2 {
+        assert_contains!(env.ok(&words("create a --if-not-exists")), "max 2147483647");
+        env.ok(&words("create c --per-key --if-not-exists"));
+        let library = env.isolate(Command::new(example("quick_start"))).output().unwrap();
+        assert!(library.status.success(), "{library:?}");
+    }
+    env.ok(&words("advance b --recreate --above=5"));
+    env.ok(&words("create down --increment=-1"));
+    env.ok(&words("create wide"));
+    env.fails(2, "has type int", &words("create late --start=3000000000"));
+
+    for name in ["orders", "a", "b", "c"] {
+        assert_eq!(env.json(&["status", name])["max_value"], i32::MAX, "{name}");
+    }
+    assert_eq!(env.json(&["status", "down"])["min_value"], i32::MIN);
+    assert_eq!(env.json(&["status", "wide"])["max_value"], i64::MAX);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_the_columns_in_the_working_directory_apply_without_their_file() {
+    let Shop { env, table, _live } = Shop::new("orders = '$.id'");
+    plain(&[format!("INSERT INTO {table} (id) VALUES (500)")]).unwrap();
+    let env = env.without("LSEQ_CONFIG");
+    env.fails(1, "would repeat ID 500", &words("create orders"));
+    assert_eq!(env.ok(&words("alloc other --create")), "1\n");
+}
+
 /// An attempt to create `orders` on a mock cluster, which cannot complete a creation.
 struct Attempt {
     output: String,
@@ -118,19 +208,22 @@ struct Attempt {
     has_continued: bool,
 }
 
-fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
+const LISTED: &str = "[columns]\norders = 'app.orders.id'";
+const GUESSED: &str = "";
+
+fn create_on_mock(configuration: &str, option: &str, change: impl Fn(&mut MockNode)) -> Attempt {
     let cluster = Cluster::with_tables().each(|node| {
         node.settings(&SAFE);
-        node.clear("app.orders");
+        node.empty_table("app", "orders");
         change(node);
     });
     let runtime = Runtime::new().unwrap();
     let running = runtime.block_on(cluster.start());
 
-    let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
-    env.write("lseq.toml", "[columns]\norders = 'app.orders.id'");
+    let env = TestEnv::bare().with("LSEQ_STORE", &running.url()).with("LSEQ_TIMEOUT", "60s");
+    env.write("lseq.toml", configuration);
     Attempt {
-        output: env.run(&["create", "orders", "--config=lseq.toml", "--timeout", timeout]),
+        output: env.run(&words(format!("create orders --config=lseq.toml {option}").trim_end())),
         table_reads: running.requests("app.orders").iter().map(|read| read.consistency).collect(),
         has_continued: !running.requests("key = 'protection'").is_empty(),
     }
@@ -138,18 +231,25 @@ fn create_on_mock(timeout: &str, change: impl Fn(&mut MockNode)) -> Attempt {
 
 #[test]
 fn an_empty_table_is_read_once() {
-    let attempt = create_on_mock("60s", |_| ());
-    assert!(attempt.has_continued, "{}", attempt.output);
-    assert_eq!(attempt.table_reads, [Consistency::All]);
+    for configuration in [LISTED, GUESSED] {
+        let attempt = create_on_mock(configuration, "", |_| ());
+        assert!(attempt.has_continued, "{}", attempt.output);
+        assert_eq!(attempt.table_reads, [Consistency::All]);
+    }
+    assert_eq!(create_on_mock(GUESSED, "--start=1", |_| ()).table_reads, []);
 }
 
 #[test]
 fn a_table_is_read_without_waiting_for_a_replica_that_is_down() {
-    for (required, fallback) in [(2, Consistency::One), (3, Consistency::Quorum)] {
+    for (configuration, required, fallback) in [
+        (LISTED, 2, Consistency::One),
+        (LISTED, 3, Consistency::Quorum),
+        (GUESSED, 3, Consistency::Quorum),
+    ] {
         let down =
             DbError::Unavailable { consistency: Consistency::All, required, alive: required - 1 };
         let replication = ["class", "NetworkTopologyStrategy", "dc1", &required.to_string()];
-        let attempt = create_on_mock("60s", |node| {
+        let attempt = create_on_mock(configuration, "", |node| {
             node.change("system_schema.keyspaces", "replication", &collection(2, &replication));
             node.refuse_first(1, "app.orders", down.clone(), "");
         });
@@ -160,19 +260,27 @@ fn a_table_is_read_without_waiting_for_a_replica_that_is_down() {
 }
 
 #[test]
-fn a_table_that_the_role_may_not_read_causes_a_warning() {
+fn only_a_listed_table_that_the_role_may_not_read_needs_a_start() {
     let reason = "User app has no SELECT permission on <table app.orders> or any of its parents";
-    let attempt =
-        create_on_mock("60s", |node| node.refuse("app.orders", DbError::Unauthorized, reason));
-    assert_contains!(attempt.output, "app.orders.id, which was not read");
-    assert!(attempt.has_continued);
+    let deny = |node: &mut MockNode| node.refuse("app.orders", DbError::Unauthorized, reason);
+
+    let refused = create_on_mock(LISTED, "", deny);
+    assert_contains!(refused.output, "app.orders.id in [columns] cannot be read", "with --start");
+    assert!(!refused.has_continued);
+
+    for (configuration, option) in [(LISTED, "--start=1"), (GUESSED, "")] {
+        let attempt = create_on_mock(configuration, option, deny);
+        assert!(attempt.has_continued && !attempt.table_reads.is_empty(), "{}", attempt.output);
+    }
 }
 
 #[test]
 #[ignore = "real-time: waits for a timer of the product"]
 fn real_time_a_failed_read_is_not_an_empty_table() {
-    let attempt =
-        create_on_mock("5s", |node| node.refuse("app.orders", DbError::Overloaded, "busy"));
-    assert_contains!(attempt.output, "was not available", "`orders` was not created");
-    assert!(!attempt.has_continued);
+    for configuration in [LISTED, GUESSED] {
+        let overload = |node: &mut MockNode| node.refuse("app.orders", DbError::Overloaded, "busy");
+        let attempt = create_on_mock(configuration, "--timeout=5s", overload);
+        assert_contains!(attempt.output, "was not available", "`orders` was not created");
+        assert!(!attempt.has_continued);
+    }
 }

@@ -30,15 +30,15 @@ fn unread_rows_and_unknown_sequences_are_reported() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_checks_the_names_of_columns() {
     let live = Live::ready();
-    let table = format!("\"{}\".orders", live.keyspace());
+    let table = format!("\"{}\".data", live.keyspace());
     let env = live.new_env().with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", &format!("columns.orders = '{table}.id'"));
     let found = || with_id(&findings(&env), "column-names");
 
-    env.ok(&["create", "orders"]);
+    env.ok(&["create", "orders", "--start=1"]);
     assert_eq!(found()[0]["level"], "unseen");
     env.ok(&["alloc", "orders"]);
-    assert_contains!(found()[0].to_string(), "outage", "orders.id does not exist");
+    assert_contains!(found()[0].to_string(), "outage", "data.id does not exist");
 
     plain(&[format!("CREATE TABLE {table} (id bigint PRIMARY KEY)")]).unwrap();
     let report = env.run(&["doctor"]);

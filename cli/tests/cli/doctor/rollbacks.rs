@@ -156,7 +156,7 @@ fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
 fn live_doctor_scans_columns_in_another_keyspace() {
     let (live, application) = (Live::ready(), Live::new());
     let keyspace = format!("\"{}\"", application.keyspace());
-    let table = format!("{keyspace}.orders");
+    let table = format!("{keyspace}.data");
     let insert = |id: i64| format!("INSERT INTO {table} (id, \"Refund ID\") VALUES ({id}, -{id})");
     plain(&[
         format!("CREATE KEYSPACE {keyspace} WITH replication = {}", replication(1)),
@@ -171,7 +171,7 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     allocate(&env, "Up");
     plain(&[insert(1), insert(100)]).unwrap();
     let passed = env.ok(&["doctor", "--scan"]);
-    assert!(passed.contains(".orders.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
+    assert!(passed.contains(".data.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
 
     plain(&[insert(101)]).unwrap();
     assert_eq!(unexpected_findings(&env), Vec::<Value>::new());

@@ -198,11 +198,11 @@ pub(super) fn live_column_is_ahead(case: &Case) {
     let keyspace = format!("\"{}\"", application.keyspace());
     plain(&[
         format!("CREATE KEYSPACE {keyspace} WITH replication = {}", replication(1)),
-        format!("CREATE TABLE {keyspace}.orders (id bigint PRIMARY KEY)"),
-        format!("INSERT INTO {keyspace}.orders (id) VALUES (50)"),
+        format!("CREATE TABLE {keyspace}.data (id bigint PRIMARY KEY)"),
+        format!("INSERT INTO {keyspace}.data (id) VALUES (50)"),
     ])
     .unwrap();
-    let column = &format!("{keyspace}.orders.id");
+    let column = &format!("{keyspace}.data.id");
     let message =
         fail(&live.env, &format!("lseq create orders && lseq doctor --column 'orders={column}'"));
     case.recover(&live.env, &message, Suggestion::RecoverColumn { name: "orders", column }, &[]);

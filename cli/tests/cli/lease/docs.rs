@@ -86,7 +86,7 @@ fn is_applied(statement: &str) -> bool {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_cassandra_fence_rejects_stale_tokens() {
     let live = Live::ready();
-    let table = format!("\"{}\".invoices", live.keyspace());
+    let table = format!("\"{}\".fenced", live.keyspace());
     let [first, raise, read, write] = &lines("cql")[..] else { panic!() };
     let [first, raise, read, write] =
         [first, raise, read, write].map(|statement| statement.replace("invoices", &table));

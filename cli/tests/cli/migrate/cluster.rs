@@ -38,12 +38,12 @@ fn live_migration_survives_concurrent_seeding() {
         clients.into_iter().flat_map(|process| ids(&finish(process).stdout)).collect();
     assert_eq!((issued.len(), issued.iter().min()), (2000, Some(&1008)));
 
-    let table = format!("\"{}\".orders", live.keyspace());
+    let table = format!("\"{}\".data", live.keyspace());
     let largest = issued.iter().max().unwrap();
     let rows = [7, *largest].map(|id| format!("INSERT INTO {table} (id, place) VALUES ({id}, 1)"));
     let create = format!("CREATE TABLE {table} (id bigint, place int, PRIMARY KEY ((place, id)))");
     plain(&[&[create], &rows[..]].concat()).unwrap();
-    let target = format!("t7={}.orders.id", live.keyspace());
+    let target = format!("t7={}.data.id", live.keyspace());
     let verify = [&VERIFY[..], &["--target", &target]].concat();
     let output = env.ok(&verify);
     assert!(output.contains(&format!("its table at {largest}\n")), "{output}");
@@ -85,8 +85,8 @@ fn live_target_column_must_hold_the_next_id() {
     env.ok(&SEED);
     env.ok(&FENCE);
     let keyspace = live.keyspace();
-    plain(&[format!("CREATE TABLE \"{keyspace}\".orders (id int PRIMARY KEY)")]).unwrap();
-    let target = format!("t0={keyspace}.orders.id");
+    plain(&[format!("CREATE TABLE \"{keyspace}\".data (id int PRIMARY KEY)")]).unwrap();
+    let target = format!("t0={keyspace}.data.id");
     let verify = [&VERIFY[..], &["--target", &target]].concat();
 
     env.ok(&["advance", "t0", "--above=2147483646"]);

@@ -107,7 +107,7 @@ fn cut_over(env: &TestEnv) {
 /// `id` is the source column's type, and `integer` is the dialect's 64-bit cast type.
 fn round_trip(live: &Live, database: &Database, id: &str, integer: &str) {
     let env = &database.env;
-    let table = format!("\"{}\".orders", live.keyspace());
+    let table = format!("\"{}\".data", live.keyspace());
     plain(&[format!("CREATE TABLE {table} (id bigint PRIMARY KEY, what int)")]).unwrap();
     database.run(&format!("CREATE TABLE orders (id {id} PRIMARY KEY, what int)"));
 
@@ -116,7 +116,7 @@ fn round_trip(live: &Live, database: &Database, id: &str, integer: &str) {
     let mut session = database.session();
     session.run("INSERT INTO orders (what) VALUES (1)").unwrap_err();
     new.extend(run_applications(env, &table, 4));
-    let target = format!("orders={}.orders.id", live.keyspace());
+    let target = format!("orders={}.data.id", live.keyspace());
     env.ok(&["migrate", "verify", PLAN, "--target", &target]);
 
     let rollback = env.ok(&["migrate", "rollback", PLAN, "--execute", "--json"]);

@@ -72,7 +72,7 @@ fn live_incomplete_evidence_is_completed_from_the_configured_columns() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_failed_scan_stops_the_sequence_until_a_recovery_has_its_data() {
     let shop = Shop::new("orders = '$.data.typo'");
-    shop.env.ok(&["create", "orders"]);
+    shop.env.ok(&["create", "orders", "--start=1"]);
     shop.execute("INSERT INTO $.data (id) VALUES (5000000000)");
     shop.env.fails(1, "typo does not exist", &RECOVER);
     shop.env.fails(1, "has not been recovered", &["alloc", "orders"]);
@@ -108,6 +108,7 @@ fn live_narrow_column_limits_the_margin_and_must_hold_the_next_id() {
     let shop = Shop::new("orders = '$.data.n'");
     let env = &shop.env;
     env.ok(&["create", "orders"]);
+    env.ok(&["alter", "orders", "--type=bigint"]);
     shop.execute("INSERT INTO $.data (id, n) VALUES (1, 47)");
 
     let report = env.ok(&RECOVER);

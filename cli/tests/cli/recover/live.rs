@@ -13,8 +13,8 @@ fn live_recovery_uses_records_data_and_watermarks() {
         env.ok(&["alloc", name, "--create", "--count=50"]);
     }
     let statements = [
-        "CREATE TABLE $.orders (id bigint PRIMARY KEY)",
-        "INSERT INTO $.orders (id) VALUES (700)",
+        "CREATE TABLE $.data (id bigint PRIMARY KEY)",
+        "INSERT INTO $.data (id) VALUES (700)",
         "UPDATE $.counters SET value = 10 WHERE name = 'orders' IF EXISTS",
         "UPDATE $.counters SET value = -1 WHERE name = 'refunds' IF EXISTS",
         "DELETE FROM $.watermarks WHERE scope = '' AND name = 'refunds'",
@@ -22,7 +22,7 @@ fn live_recovery_uses_records_data_and_watermarks() {
         "DELETE FROM $.sequences WHERE name = 'invoices' IF EXISTS",
     ];
     plain(&statements.map(|statement| statement.replace('$', &keyspace))).unwrap();
-    let (fresh_host, column) = (live.new_env(), format!("orders={keyspace}.orders.id"));
+    let (fresh_host, column) = (live.new_env(), format!("orders={keyspace}.data.id"));
     for _ in 0..2 {
         fresh_host.ok(&["recover", "--execute", "--margin=10", "--column", &column]);
     }

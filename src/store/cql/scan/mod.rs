@@ -17,11 +17,13 @@
 //! ```
 
 mod column;
+mod guess;
 mod keys;
 mod options;
 mod reader;
 mod search;
 mod summary;
+mod table;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -34,11 +36,14 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 pub use self::column::{Column, InvalidColumn};
+pub(crate) use self::guess::guess_columns;
 pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
 use self::reader::{Cursor, Reader};
-pub(crate) use self::search::{Search, find_id};
+pub(crate) use self::search::{column_type, find_id};
 pub use self::summary::ScanSummary;
+pub(crate) use self::summary::fits;
+pub(crate) use super::failure::is_select_denied;
 use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind, refused};
 use crate::values::ColumnType;

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::column::Column;
 use super::options::ScanOptions;
+use super::table::TableSchema;
 use crate::store::cql::executor::{Values, decoded};
 use crate::store::cql::failure::{self, is_read_failure};
 use crate::store::cql::rows::OwnedRow;
@@ -23,9 +24,6 @@ use crate::values::ColumnType;
 const LABEL: &str = "scanning the table";
 /// Smaller than the driver's default, because a server may load whole rows to return one column.
 pub(super) const PAGE_SIZE: i32 = 1000;
-/// The CQL types of key columns, which have one conventional text form.
-const KEY_TYPES: [&str; 9] =
-    ["text", "ascii", "uuid", "timeuuid", "date", "tinyint", "smallint", "int", "bigint"];
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A position in the token range `(start, end]`.
@@ -55,14 +53,9 @@ impl Reader {
         options: ScanOptions,
     ) -> Result<Self, StoreError> {
         check_partitioner(&session, options.timeout).await?;
-        let schema = TableSchema::read(&session, column, options.timeout).await?;
-
-        let integer_types = ColumnType::ALL.map(ColumnType::name);
-        let index = schema.require_type(&column.name, &integer_types, "is not an integer")?;
-        let column_type = ColumnType::ALL[index];
-        for key in &column.keys {
-            schema.require_type(key, &KEY_TYPES, "cannot be part of a key")?;
-        }
+        let schema =
+            TableSchema::read(&session, &column.keyspace, &column.table, options.timeout).await?;
+        let column_type = schema.check(column)?;
 
         let partition_key = schema.partition_key();
         let key = partition_key.join(", ");
@@ -102,17 +95,14 @@ impl Reader {
     }
 }
 
-/// Returns `false` if the table of `column` is missing or empty. Reads at most one row.
+/// Returns `false` if the table of `column` is empty. Reads at most one row.
 pub(super) async fn may_have_rows(
     session: &Session,
     column: &Column,
     options: ScanOptions,
 ) -> Result<bool, StoreError> {
-    let schema = TableSchema::read(session, column, options.timeout).await?;
-    if schema.columns.is_empty() {
-        return Ok(false);
-    }
-
+    let schema =
+        TableSchema::read(session, &column.keyspace, &column.table, options.timeout).await?;
     let key = schema.partition_key().join(", ");
     let mut statement = Statement::new(format!("SELECT {key} FROM {} LIMIT 1", column.table()));
     statement.set_consistency(options.consistency);
@@ -137,62 +127,6 @@ pub(super) async fn count_replicas(
 
     let factors = rows.iter().flat_map(|(options,)| options).filter(|(name, _)| *name != "class");
     Ok(factors.map(|(_, factor)| factor.parse::<u32>().ok()).sum())
-}
-
-/// The columns of the table that is scanned.
-struct TableSchema<'a> {
-    scanned: &'a Column,
-    columns: Vec<ColumnSchema>,
-}
-
-struct ColumnSchema {
-    /// The column's index within the partition key or the clustering key.
-    position: i32,
-    name: String,
-    kind: String,
-    cql_type: String,
-}
-
-impl<'a> TableSchema<'a> {
-    async fn read(
-        session: &Session,
-        scanned: &'a Column,
-        timeout: Duration,
-    ) -> Result<Self, StoreError> {
-        let cql = "SELECT position, column_name, kind, type FROM system_schema.columns \
-                   WHERE keyspace_name = ? AND table_name = ?";
-        let rows: Vec<(i32, String, String, String)> =
-            system_rows(session, cql, &(&scanned.keyspace, &scanned.table), timeout).await?;
-
-        let mut columns = Vec::new();
-        for (position, name, kind, cql_type) in rows {
-            columns.push(ColumnSchema { position, name, kind, cql_type });
-        }
-        Ok(Self { scanned, columns })
-    }
-
-    /// Returns the index of a column's type in `types`. Any other type is reported as `problem`.
-    fn require_type(&self, name: &str, types: &[&str], problem: &str) -> Result<usize, StoreError> {
-        let column = Column::new(&self.scanned.keyspace, &self.scanned.table, name);
-        let Some(found) = self.columns.iter().find(|found| found.name == name) else {
-            let hint = "check the spelling; names with uppercase letters need double quotes";
-            return Err(refused(format!("column {column} does not exist")).with_hint(hint));
-        };
-
-        let cql_type = &found.cql_type;
-        types.iter().position(|supported| supported == cql_type).ok_or_else(|| {
-            refused(format!("column {column} {problem}: its type is {cql_type}"))
-                .with_hint(format!("supported types: {}", types.join(", ")))
-        })
-    }
-
-    /// Returns the quoted names of the partition key's columns, in order.
-    fn partition_key(&self) -> Vec<String> {
-        let mut key: Vec<_> =
-            self.columns.iter().filter(|column| column.kind == "partition_key").collect();
-        key.sort_by_key(|column| column.position);
-        key.iter().map(|column| quoted(&column.name)).collect()
-    }
 }
 
 /// Returns the text between `SELECT` and `FROM`. Its first column is the scanned one.
@@ -220,7 +154,7 @@ async fn check_partitioner(session: &Session, timeout: Duration) -> Result<(), S
 }
 
 /// Reads all rows of a query on a node-local table.
-async fn system_rows<T: OwnedRow>(
+pub(super) async fn system_rows<T: OwnedRow>(
     session: &Session,
     cql: &str,
     values: Values<'_>,
@@ -242,7 +176,7 @@ async fn system_rows<T: OwnedRow>(
 }
 
 /// Reads one page, retrying transient errors until `timeout`.
-async fn fetch_page<T: OwnedRow>(
+pub(super) async fn fetch_page<T: OwnedRow>(
     session: &Session,
     mut statement: Statement,
     values: Values<'_>,

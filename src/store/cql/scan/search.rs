@@ -1,4 +1,4 @@
-//! Searches a column for any ID that a sequence has yet to issue.
+//! Searches a column for an ID that a new sequence must not repeat.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -9,54 +9,43 @@ use scylla::statement::Consistency;
 use scylla::value::Row;
 
 use super::reader::{count_replicas, may_have_rows};
-use super::summary::{fits, integer};
+use super::summary::integer;
+use super::table::TableSchema;
 use super::{Column, ScanOptions, for_each_page};
 use crate::runtime::boxed;
 use crate::store::StoreError;
-use crate::store::cql::failure::is_select_denied;
-use crate::values::Definition;
+use crate::values::ColumnType;
 
-/// The result of [`find_id`].
-pub(crate) enum Search {
-    Found(i64),
-    /// The table has no such ID, or does not exist.
-    Absent,
-    /// The role may not read the table.
-    Denied,
+/// Returns the type of an integer column. This needs no privilege on its table.
+pub(crate) async fn column_type(
+    session: &Session,
+    column: &Column,
+    timeout: Duration,
+) -> Result<ColumnType, StoreError> {
+    TableSchema::read(session, &column.keyspace, &column.table, timeout).await?.check(column)
 }
 
-/// Searches `column` for an ID that a sequence at `value` would issue, and stops at the first.
-/// `timeout` applies to each page.
+/// Searches `column` for a matching ID, and stops at the first. `timeout` applies to each page.
 pub(crate) async fn find_id(
     session: &Arc<Session>,
     column: &Column,
-    definition: Definition,
-    value: i64,
+    is_match: &(dyn Fn(i64) -> bool + Sync),
     timeout: Duration,
-) -> Result<Search, StoreError> {
-    let is_match = |id: i64| fits(id, &definition) && definition.is_beyond(id, value);
+) -> Result<Option<i64>, StoreError> {
     let options = ScanOptions::default().timeout(timeout);
     let from_all = ScanOptions { awaits_replicas: false, ..options };
-    let mut found = first_match(session, column, from_all, &is_match).await;
+    let mut found = first_match(session, column, from_all, is_match).await;
 
     // A table has rows on every node, and one node that is down must not prevent all creations.
     if found.as_ref().is_err_and(StoreError::is_transient) {
         // A quorum of two replicas is both, so either has every row that was written to a quorum.
         let has_two_replicas = count_replicas(session, column, timeout).await? == Some(2);
         let consistency = if has_two_replicas { Consistency::One } else { Consistency::Quorum };
-        tracing::warn!(
-            target: "lamport_seq::watermarks", %column, %consistency,
-            "cannot read all replicas of the table; trying fewer of them"
-        );
+        tracing::info!(%column, %consistency, "cannot read all replicas; trying fewer of them");
         let options = options.consistency(consistency);
-        found = first_match(session, column, options, &is_match).await;
+        found = first_match(session, column, options, is_match).await;
     }
-
-    match found {
-        Ok(id) => Ok(id.map_or(Search::Absent, Search::Found)),
-        Err(error) if is_select_denied(&error) => Ok(Search::Denied),
-        Err(error) => Err(error),
-    }
+    found
 }
 
 #[boxed]

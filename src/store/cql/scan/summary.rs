@@ -60,7 +60,7 @@ impl fmt::Display for ScanSummary {
     }
 }
 
-pub(super) fn fits(id: i64, definition: &Definition) -> bool {
+pub(crate) fn fits(id: i64, definition: &Definition) -> bool {
     (definition.min_value()..=definition.max_value()).contains(&id)
         && definition.align(id) == Some(id)
 }

@@ -61,6 +61,28 @@ impl MockNode {
         self.rows.insert(table.to_owned(), Vec::new());
     }
 
+    /// Adds an empty table whose primary key is `id bigint`.
+    pub fn empty_table(&mut self, keyspace: &str, table: &str) {
+        let name = || [("keyspace_name", keyspace.into()), ("table_name", table.into())];
+        let id = [
+            ("column_name", "id".into()),
+            ("kind", "partition_key".into()),
+            ("position", vec![0; 4]),
+            ("type", "bigint".into()),
+        ];
+        self.clear(&format!("{keyspace}.{table}"));
+        self.row("system_schema.tables", name().into_iter().chain([("id", vec![0; 16])]));
+
+        // A query for this table's columns must not return those of the store.
+        let rows = self.rows.entry("system_schema.columns".to_owned()).or_default();
+        for row in rows {
+            let own = row["keyspace_name"].clone();
+            row.entry(KEY).or_insert(own);
+        }
+        let key = (KEY, frames::with_length(keyspace.as_bytes()));
+        self.row("system_schema.columns", name().into_iter().chain(id).chain([key]));
+    }
+
     /// Appends a row to `table`.
     pub fn row(&mut self, table: &str, columns: impl IntoIterator<Item = (&'static str, Cell)>) {
         self.rows.entry(table.to_owned()).or_default().push(columns.into_iter().collect());

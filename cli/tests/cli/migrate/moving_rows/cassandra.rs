@@ -85,3 +85,11 @@ impl Cassandra {
         statement.replace(" shop.", &format!(" \"{}\".", self.keyspace()))
     }
 }
+
+/// The table `orders` would keep later tests from creating a sequence of that name.
+impl Drop for Cassandra {
+    fn drop(&mut self) {
+        let dropped = plain(&[self.in_keyspace("DROP TABLE shop.orders")]);
+        assert!(dropped.is_ok() || std::thread::panicking(), "{dropped:?}");
+    }
+}

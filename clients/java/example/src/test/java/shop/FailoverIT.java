@@ -47,8 +47,8 @@ class FailoverIT {
         String url = "cassandra://" + Databases.node() + "/" + Databases.KEYSPACE;
         store = new TestStore(directory, url);
         store.run("init");
-        store.run("create", "orders");
-        store.run("create", "invoice");
+        store.run("create", "orders", "--start", "1");
+        store.run("create", "invoice", "--start", "1");
         servers.addAll(List.of(store.serve(OPTIONS), store.serve(OPTIONS)));
     }
 
