@@ -133,12 +133,32 @@ pub enum StopCause {
     /// recovery has not finished.
     #[error("it may have lost writes, and has not been recovered yet")]
     AwaitingRecovery,
+    /// This client has reserved an ID that is already in a column listed under `[columns]`.
+    #[error(
+        "it has reserved ID {id}, which is already in {column} (was a backup restored, or does \
+         something else assign IDs?)"
+    )]
+    IdInUse {
+        /// The ID, which was not issued.
+        id: i64,
+        /// The column, as `KEYSPACE.TABLE.COLUMN`.
+        column: String,
+    },
 }
 
 impl StopCause {
     /// Returns whether the store may have lost reservations, which other clients must learn (S19).
+    ///
+    /// An ID in use does not show how far the IDs go, so no client can publish or repair that.
     pub(crate) fn is_loss(&self) -> bool {
-        !matches!(self, Self::Retired | Self::PlainWrite(_) | Self::Corrupt(_) | Self::Gone(_))
+        !matches!(
+            self,
+            Self::Retired
+                | Self::PlainWrite(_)
+                | Self::Corrupt(_)
+                | Self::Gone(_)
+                | Self::IdInUse { .. }
+        )
     }
 }
 
@@ -240,7 +260,10 @@ impl Stop {
         // Data missing from a replica looks like deleted data, but a repair restores it.
         let may_be_unrepaired = !matches!(
             self.cause,
-            StopCause::Retired | StopCause::PlainWrite(_) | StopCause::Gone(_)
+            StopCause::Retired
+                | StopCause::PlainWrite(_)
+                | StopCause::Gone(_)
+                | StopCause::IdInUse { .. }
         );
         match full_repair_hint(&self.location) {
             Some(repair) if may_be_unrepaired => format!(
@@ -285,6 +308,11 @@ impl Stop {
             StopCause::PlainWrite(_) => format!(
                 "{STOP_ALL}, find out what wrote the row, and run {recover} to review the \
                  evidence; see docs/guides/operations.md"
+            ),
+            StopCause::IdInUse { column, .. } => format!(
+                "{STOP_ALL}, and follow docs/guides/recovery.md. {} shows how to move the sequence \
+                 beyond the table's IDs",
+                Suggestion::RecoverColumn { name: sequence.as_str(), column }
             ),
             // A restart would erase what this client remembers, which may be the only evidence.
             _ => format!(

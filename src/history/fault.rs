@@ -97,6 +97,7 @@ impl From<&StopCause> for Cause {
             StopCause::Regressed { .. }
             | StopCause::RolledBack { .. }
             | StopCause::KeyRolledBack { .. }
+            | StopCause::IdInUse { .. }
             | StopCause::AwaitingRecovery => Self::Regressed,
             StopCause::Recreated { .. } => Self::Recreated,
             StopCause::Retired => Self::Retired,

@@ -98,6 +98,8 @@ pub(crate) mod checks;
 mod confirm;
 mod contention;
 mod create;
+#[cfg(feature = "cassandra")]
+mod first_block;
 mod follow;
 pub(crate) mod handle;
 mod keys;
@@ -165,6 +167,10 @@ impl Protocol {
         let moved = moved.map_err(|error| self.explain_contention(error));
         let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
 
+        #[cfg(feature = "cassandra")]
+        if let Ok(block) = range {
+            self.check_first_block(block, deadline).await?;
+        }
         if range.is_ok() {
             self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         }

@@ -13,6 +13,8 @@ mod dry_run;
 mod env;
 mod explain;
 mod failures;
+#[cfg(all(target_os = "linux", feature = "serve"))]
+mod first_block;
 mod fixtures;
 mod help;
 #[cfg(all(target_os = "linux", feature = "migrate", feature = "serve"))]

@@ -26,6 +26,9 @@ pub(crate) struct SequenceState {
     progress: Mutex<Progress>,
     stop: OnceLock<Arc<Stop>>,
     is_superseded: AtomicBool,
+    /// Whether a block has been looked up in the application's columns.
+    #[cfg(feature = "cassandra")]
+    pub(in crate::protocol) has_checked_block: AtomicBool,
     /// Selects the recovery hint of a stop.
     is_per_key: AtomicBool,
     /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The
@@ -73,6 +76,8 @@ impl SequenceState {
             progress: Mutex::default(),
             stop: OnceLock::new(),
             is_superseded: AtomicBool::new(false),
+            #[cfg(feature = "cassandra")]
+            has_checked_block: AtomicBool::new(false),
             is_per_key: AtomicBool::new(false),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),

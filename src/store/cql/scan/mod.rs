@@ -19,6 +19,7 @@
 mod column;
 mod guess;
 mod keys;
+mod lookup;
 mod options;
 mod reader;
 mod search;
@@ -38,6 +39,7 @@ use tokio::time::{Instant, sleep_until};
 pub use self::column::{Column, InvalidColumn};
 pub(crate) use self::guess::guess_columns;
 pub use self::keys::scan_keys;
+pub(crate) use self::lookup::look_up;
 pub use self::options::ScanOptions;
 use self::reader::{Cursor, Reader};
 pub(crate) use self::search::{column_type, find_id};

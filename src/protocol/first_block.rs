@@ -1,0 +1,61 @@
+//! Looks up the start of a process's first block in the columns that `[columns]` lists.
+//!
+//! After a restore, a host without watermarks cannot tell from the row that it has lost writes. But
+//! its first block then starts where a lost one did, so the application's table usually has those
+//! IDs. Only the block that this client has just won is looked up. No other client can have issued
+//! its IDs, so a match never comes from a healthy race.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::Protocol;
+use super::retry::halfway_to;
+use crate::error::{Error, StopCause};
+use crate::runtime::boxed;
+use crate::store::cql::CqlStore;
+use crate::store::cql::scan::{Column, look_up};
+use crate::values::IdRange;
+
+/// The number of IDs to look up. Servers limit the partitions that one statement may select.
+const LOOKED_UP_IDS: u64 = 20;
+/// The time for a lookup if a wait for the disks has used up that of the reservation.
+const MIN_TIME: Duration = Duration::from_millis(500);
+
+impl Protocol {
+    /// Stops the sequence if `block` is its first on this handle, and starts with IDs that are in
+    /// use. A failed lookup proves nothing, so the block is then issued.
+    #[boxed]
+    pub(super) async fn check_first_block(
+        &self,
+        block: IdRange,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let Some(store) = self.handle.downcast::<CqlStore>() else { return Ok(()) };
+        if self.state.has_checked_block.load(Ordering::Acquire) {
+            return Ok(());
+        }
+
+        let deadline = halfway_to(deadline).max(Instant::now() + MIN_TIME);
+        let ids: Vec<_> = block.split(LOOKED_UP_IDS).0.into_iter().collect();
+        for text in self.handle.columns_of(self.name()) {
+            let Ok(column) = text.parse::<Column>() else { continue };
+            match timeout_at(deadline, look_up(store.session(), &column, &ids, deadline)).await {
+                Ok(Ok(None)) => {}
+                Ok(Ok(Some(id))) => {
+                    let cause = StopCause::IdInUse { id, column: text.to_owned() };
+                    return Err(self.state.stop(cause).into());
+                }
+                failure => {
+                    let sequence = self.name();
+                    tracing::info!(%sequence, %column, ?failure, "cannot look up the first block");
+                }
+            }
+        }
+
+        // Set this last, so that a concurrent generator does not issue a block unchecked.
+        self.state.has_checked_block.store(true, Ordering::Release);
+        Ok(self.state.check()?)
+    }
+}
