@@ -19,7 +19,6 @@ const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 /// settings.
 #[derive(Clone, Debug)]
 #[must_use]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
