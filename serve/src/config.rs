@@ -19,7 +19,6 @@ const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 /// settings.
 #[derive(Clone, Debug)]
 #[must_use]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
@@ -33,7 +32,6 @@ pub struct Config {
     pub(crate) key_cache: usize,
     pub(crate) install_recorder: bool,
     pub(crate) accepted_findings: Vec<String>,
-    pub(crate) is_default_store: bool,
 }
 
 impl Config {
@@ -51,7 +49,6 @@ impl Config {
             key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
             install_recorder: false,
             accepted_findings: Vec::new(),
-            is_default_store: false,
         }
     }
 
@@ -128,12 +125,6 @@ impl Config {
     /// Leaves the `lseq doctor` findings with these IDs off the status page.
     pub fn accept_findings(mut self, ids: Vec<String>) -> Self {
         self.accepted_findings = ids;
-        self
-    }
-
-    /// Says that the operator has named no store, which errors for missing sequences then mention.
-    pub fn default_store(mut self, is_default: bool) -> Self {
-        self.is_default_store = is_default;
         self
     }
 
