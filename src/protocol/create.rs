@@ -9,11 +9,12 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::checks::Opened;
+use super::handle::StoreHandleExt as _;
 use super::replicas::soon;
 use super::retry::{Retry, halfway_to};
 use super::{Answer, IfDown, Protocol};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Urgency, Verdict};
+use crate::evidence::{Declaration, Urgency, Verdict, refused};
 use crate::runtime::{Backoff, boxed};
 use crate::store::{Hearing, Partition, Reply, Row, StoreError, Swapped};
 use crate::values::Definition;
@@ -118,7 +119,36 @@ impl Protocol {
             return Ok(None);
         }
 
+        self.check_not_former(&row, deadline).await?;
         self.create_unchecked(row, deadline).await
+    }
+
+    /// Fails if `row` would repeat IDs that this host has issued from dropped tables on the same
+    /// nodes, unless the user has chosen its start. A store without a protection is a throwaway one.
+    #[boxed]
+    async fn check_not_former(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        let definition = row.definition();
+        if definition.has_explicit_start() || self.handle.declaration() == Declaration::Off {
+            return Ok(());
+        }
+
+        let read = || Box::pin(self.locations.former_rows(self.name(), deadline)) as _;
+        let former: Vec<Row> = self.retry_locations(&mut Retry::until(deadline), read).await?;
+        // The row of a per-key sequence does not show whether its keys were used.
+        let was_used =
+            |old: &Row| old.is_per_key() || old.timestamp.value != old.definition().initial_value();
+        if !former.iter().any(was_used) {
+            return Ok(());
+        }
+
+        let message = format!(
+            "this host has used `{}` in tables that were dropped, so it was not created again",
+            self.name()
+        );
+        let hint = "if its IDs are still in use, the store was lost, so follow \
+                    docs/guides/recovery.md. Otherwise choose its first ID, and pass that to \
+                    `lseq create` with --start, or to `start_value` in Rust";
+        Err(self.state.refusal(refused(message, hint)))
     }
 
     /// Like [`create`](Self::create), but durable watermarks are not checked, so that an operator

@@ -113,6 +113,33 @@ async fn s20_a_request_for_evidence_burns_no_buffer() {
     assert_eq!(orders.next_id().await.unwrap(), before + 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn s17_a_host_does_not_restart_a_sequence_of_dropped_tables_unless_it_is_told_to() {
+    let cluster = Cluster::with_tickets().await;
+    let host = MemoryStore::new();
+    cluster.alloc_from(&host, "orders").await.unwrap();
+    ticket(&cluster.connect_from(&host), "busy").await.unwrap();
+    let other_nodes = cluster.copy(100, TableId::New);
+    other_nodes.restore(&Tables::default());
+    cluster.recreate_tables(|| SECOND).await;
+
+    let [here, elsewhere] = [cluster, other_nodes].map(|it| Catalog::new(&it.connect_from(&host)));
+    for catalog in [&here, &elsewhere] {
+        declare(catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
+    }
+    let default = Definition::default();
+    for error in [
+        here.create("orders", default).await.unwrap_err(),
+        here.create_per_key("tickets", default).await.unwrap_err(),
+    ] {
+        assert_contains!(error.hint().unwrap(), "--start");
+    }
+
+    here.create("invoices", default).await.unwrap();
+    elsewhere.create("orders", default).await.unwrap();
+    here.create("orders", Definition::builder().start_value(1).build().unwrap()).await.unwrap();
+}
+
 /// Restores one backup twice, onto the same or new nodes. The operator may not publish, starts
 /// without options, and gives the true answer to each question.
 #[expect(clippy::print_stdout, reason = "a failure shows the seed")]
