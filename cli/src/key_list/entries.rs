@@ -175,7 +175,7 @@ impl<'a> Entries<'a> {
         let (written, value) = row.text.rsplit_once(',').unwrap_or_default();
         self.layout.is_saved_list
             && value.parse::<i64>().is_ok()
-            && written == formula::cell(formula::unmark(row.cell(0)))
+            && formula::is_cell_of(formula::unmark(row.cell(0)), written)
     }
 
     /// Refuses a doubtful key, unless an option allows it. Only warns if the doubt is mild or the

@@ -17,6 +17,11 @@ pub(super) fn cell(key: &str) -> String {
     if needs_quotes { quote(&text) } else { quote_if_needed(&text) }
 }
 
+/// Returns whether `written` is how this or an earlier release formats `key`.
+pub(super) fn is_cell_of(key: &str, written: &str) -> bool {
+    written == quote_if_needed(key) || written == cell(key)
+}
+
 /// Removes the mark that [`cell`] adds.
 pub(super) fn unmark(cell: &str) -> &str {
     cell.strip_prefix(TEXT_PREFIX).unwrap_or(cell)

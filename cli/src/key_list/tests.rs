@@ -28,6 +28,15 @@ fn parse(bytes: impl AsRef<[u8]>) -> Result<List, String> {
     read(bytes.as_ref(), "").map(|(list, _)| list).map_err(|problem| problem.message)
 }
 
+/// Formats a line as release 4e7dc60d did.
+fn released_line(key: &str, value: i64) -> String {
+    if key.contains([',', '"']) {
+        format!("\"{}\",{value}\n", key.replace('"', "\"\""))
+    } else {
+        format!("{key},{value}\n")
+    }
+}
+
 fn encodings(text: &str) -> [Vec<u8>; 4] {
     let with_bom = format!("\u{feff}{text}");
     let utf16 = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
@@ -281,14 +290,17 @@ proptest! {
     })]
 
     #[test]
-    fn saved_lists_round_trip(
+    fn lists_of_every_release_round_trip_with_the_current_header(
         entries in prop::collection::btree_map(KEYS, any::<i64>(), 0..9).prop_map(Vec::from_iter),
         ending in prop::sample::select(vec!["\n", "\r\n", "\r"]),
         encoding in 0..4_usize,
     ) {
-        let lines = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
-        let text = (HEADER.to_owned() + &lines.collect::<String>()).replace('\n', ending);
-        prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries));
+        let current = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
+        let released = entries.iter().map(|(key, value)| released_line(key, *value));
+        for lines in [current.collect::<String>(), released.collect()] {
+            let text = (HEADER.to_owned() + &lines).replace('\n', ending);
+            prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries.clone()));
+        }
     }
 
     #[test]
