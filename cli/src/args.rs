@@ -41,7 +41,7 @@ Environment (flags override it; it overrides the configuration file, except for 
   XDG_STATE_HOME                     State directory [default: ~/.local/state]
 
 Configuration file (no default location; paths start at the file's directory):
-  store = "cassandra://shop@10.0.0.1/ids?dc=dc1"
+  store = "cassandra://shop@10.0.0.1/ids?tls=true&ca=ca.pem"
   password = "..."                   Or password_file = "/run/secrets/lseq"
   timeout = "10s"
   watermark_dir = "/var/lib/lseq"    Also watermark_store and watermark_scope

@@ -93,9 +93,11 @@ fn live_s17_s19_default_options_detect_a_rollback() {
     env.fails(1, "[FOLDER]/state/lseq/watermarks", &["alloc", "orders", "--store", &url]);
     live.new_env().fails(1, "records 100@", ALLOC);
 
-    // A recreated keyspace is a different store.
+    // A recreated keyspace is a different store, once the user has said so.
     cql("DROP KEYSPACE KS");
     env.ok(&["init", "--rf", &test_support::replicas().to_string()]);
+    env.fails(1, "--start", ALLOC);
+    env.ok(&["create", "orders", "--start=1"]);
     assert_eq!(env.run(ALLOC), "1\n");
 
     // An unusable default directory causes one warning.
