@@ -28,6 +28,10 @@ pub(in crate::recovery) async fn read_key_watermarks(
     let related = evidence.applicable.iter().map(|found| found.watermark.instance);
     let instances = related.chain([evidence.watermarks.instance]).collect();
     let locations = catalog.store.locations();
+    if !cfg!(feature = "sqlite") {
+        catalog.retry(&|until| Box::pin(locations.check_no_key_database(until))).await?;
+    }
+
     let name = &evidence.name;
     let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
     let mut sources: Vec<KeySource> = catalog.retry(&sources).await?;

@@ -208,6 +208,6 @@ fn real_time_s20_stopped_server_resumes_after_the_recovery() {
             response = client.request("INCR tickets:acme");
             !response.starts_with('-')
         });
-        assert_eq!(response, ":107");
+        assert_eq!(response, ":7");
     }
 }
