@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use super::Protocol;
-use super::retry::halfway_to;
+use super::retry::{Retry, halfway_to};
 use crate::error::{Error, StopCause};
 use crate::runtime::boxed;
 use crate::store::cql::CqlStore;
@@ -22,6 +22,8 @@ use crate::values::IdRange;
 const LOOKED_UP_IDS: u64 = 20;
 /// The time for a lookup if a wait for the disks has used up that of the reservation.
 const MIN_TIME: Duration = Duration::from_millis(500);
+/// The longest that telling other clients may delay the error.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Protocol {
     /// Stops the sequence if `block` is its first on this handle, and starts with IDs that are in
@@ -45,7 +47,9 @@ impl Protocol {
                 Ok(Ok(None)) => {}
                 Ok(Ok(Some(id))) => {
                     let cause = StopCause::IdInUse { id, column: text.to_owned() };
-                    return Err(self.state.stop(cause).into());
+                    let stop = self.state.stop(cause);
+                    self.stop_other_clients().await;
+                    return Err(stop.into());
                 }
                 failure => {
                     let sequence = self.name();
@@ -57,5 +61,19 @@ impl Protocol {
         // Set this last, so that a concurrent generator does not issue a block unchecked.
         self.state.has_checked_block.store(true, Ordering::Release);
         Ok(self.state.check()?)
+    }
+
+    /// Stops the sequence for all clients (S27). Otherwise each restart would burn one block, until
+    /// a block starts in a gap of the table and overwrites the rows after it.
+    async fn stop_other_clients(&self) {
+        let sequence = self.name();
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        let stop = || Box::pin(self.locations.journal(deadline).stop(sequence)) as _;
+        if let Err(error) = self.retry_locations::<()>(&mut Retry::until(deadline), stop).await {
+            tracing::warn!(
+                target: "lamport_seq::watermarks", %sequence,
+                "cannot stop the sequence for other clients: {error}"
+            );
+        }
     }
 }

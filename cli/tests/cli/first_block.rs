@@ -26,10 +26,16 @@ fn live_a_first_block_that_is_in_use_stops_every_kind_of_process() {
     assert!(refusal.starts_with("--- exit 1"), "{refusal}");
     assert_contains!(refusal, &format!("ID {id}, which is already in"), "lseq recover --column");
 
+    // The next block is free, but the table may have later IDs.
+    env.fails(1, "has not been recovered", &["alloc", "orders"]);
+    let recover = || env.ok(&["recover", "--incomplete", "--execute", "--wait=0s"]);
+    recover();
+
     let id = insert_ahead(1);
     let library = env.isolate(Command::new(example("readme"))).output().unwrap();
     assert_contains!(env.snapshot(&library), &format!("IdInUse {{ id: {id},"));
 
+    recover();
     insert_ahead(1);
     let server = Served::start(env, &[]);
     for _ in 0..2 {
@@ -38,7 +44,7 @@ fn live_a_first_block_that_is_in_use_stops_every_kind_of_process() {
     assert_eq!(server.client().request("INCR other"), ":1");
 
     let last = insert_ahead(5000);
-    env.ok(&["recover", "--incomplete", "--execute"]);
+    recover();
     wait_until("the server resumes", || server.client().request("INCR orders").starts_with(':'));
     assert!(server.client().id() > last);
 }
