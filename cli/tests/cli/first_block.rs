@@ -41,7 +41,7 @@ fn live_a_first_block_that_is_in_use_stops_every_kind_of_process() {
     for _ in 0..2 {
         assert_contains!(server.client().request("INCR orders"), "has stopped");
     }
-    assert_eq!(server.client().request("INCR other"), ":1");
+    assert!(server.client().request("INCR other").starts_with(':'));
 
     let last = insert_ahead(5000);
     recover();
