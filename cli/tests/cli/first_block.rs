@@ -36,14 +36,14 @@ fn live_a_first_block_that_is_in_use_stops_every_kind_of_process() {
     assert_contains!(env.snapshot(&library), &format!("IdInUse {{ id: {id},"));
 
     recover();
-    insert_ahead(1);
+    let last = insert_ahead(1) + 5000;
     let server = Served::start(env, &[]);
     for _ in 0..2 {
         assert_contains!(server.client().request("INCR orders"), "has stopped");
     }
     assert!(server.client().request("INCR other").starts_with(':'));
 
-    let last = insert_ahead(5000);
+    shop.insert(last, 0);
     recover();
     wait_until("the server resumes", || server.client().request("INCR orders").starts_with(':'));
     assert!(server.client().id() > last);

@@ -238,7 +238,7 @@ fn live_starting_a_sequence_reads_only_its_table_until_another_shows_a_loss() {
     assert_contains!(plan(&["--max=999999"]), "pass --complete to continue without a gap");
 
     shop.execute("UPDATE $.counters SET value = 1 WHERE name = 'used' IF EXISTS");
-    assert_contains!(plan(&[]), "used: would advance", "scanned shop.data.copy:tenant");
+    assert_contains!(plan(&[]), "used: blocked", "scanned shop.data.copy:tenant");
 }
 
 #[test]
