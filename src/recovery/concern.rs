@@ -89,13 +89,15 @@ pub enum Concern {
     #[error(
         "keys may have issued IDs that no source shows, and a table that was restored lacks them \
          too; pass --keys with a current list of every key's last ID, or --key-margin with the most \
-         IDs that one key can have issued since the evidence"
+         IDs that one key can have issued since the evidence. A margin also needs --without-keys, \
+         which confirms that the evidence names every key"
     )]
     NoKeyEvidence,
     /// Keys may have been used that no source names.
     #[error(
-        "a key that was first used in the lost writes may be in no source, and would start again; \
-         pass --keys with a list that has every key, or --without-keys if there is no such key"
+        "a key that no source names would start again, and no margin covers that; add \
+         --without-keys if the evidence names every key that was used, or else add --keys with the \
+         last issued ID of each key"
     )]
     UnnamedKeys,
     /// There is no evidence about any key.
@@ -132,7 +134,7 @@ pub enum Concern {
     #[error("the evidence may be incomplete; pass --complete or --incomplete")]
     Unanswered,
     /// No source shows lost writes, but a restore could have erased all of them.
-    #[error("a restore cannot be ruled out; pass --complete or --incomplete, or scan a column")]
+    #[error("a restore cannot be ruled out; pass --complete or --incomplete")]
     MayBeRestored,
     /// The sequence or a column has room for a default margin of only this many IDs.
     #[error(

@@ -168,7 +168,9 @@ impl Candidate {
 /// sources would show a restore.
 fn may_miss_restore(plan: &Plan) -> bool {
     let evidence = &plan.evidence;
-    let has_application_data = !evidence.columns.is_empty() || evidence.has_key_list;
+    // A table that was restored with the store does not show where its keys are.
+    let has_application_data =
+        if evidence.is_per_key { evidence.has_key_list } else { !evidence.columns.is_empty() };
     let is_in_service = plan.target.is_some() && !plan.stays_dropped;
     is_in_service && evidence.may_be_incomplete() && !has_application_data && !plan.is_behind()
 }

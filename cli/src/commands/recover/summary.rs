@@ -28,8 +28,8 @@ pub(super) const DRY_RUN: &str =
 const LISTED_HOSTS: usize = 5;
 
 const QUESTION: &str = "pass --complete if the store has lost nothing, if every host that has used \
-    it has published, or if no client or command has run since the backup was started; otherwise \
-    pass --incomplete, which moves every sequence by the margin";
+    it has run this command with --publish, or if no client or command has run since the backup was \
+    started; otherwise pass --incomplete, which moves every sequence by the margin";
 
 impl Run<'_> {
     /// Prints the notes that follow the plans, and decides whether the command has succeeded.
@@ -174,8 +174,8 @@ impl Run<'_> {
 
         self.note(&format!(
             "no table was scanned for `{first}`{others}; to start from the IDs in your data, pass \
-             --column SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the \
-             file that --config names"
+             --column SEQUENCE=KEYSPACE.TABLE.COLUMN, followed by :KEY_COLUMN for a per-key \
+             sequence, or list the columns under [columns] in the file that --config names"
         ));
     }
 

@@ -44,9 +44,11 @@ fn live_per_key_truncation_is_found_and_recovered_from_data() {
     let recover = "recover --execute --wait=0s --margin=10";
     fails(env, 1, "--without-keys", &format!("{recover} --incomplete"));
     let recover = format!("{recover} --without-keys");
-    for expected in ["3 checked, 3 missing", "3 checked, 0 missing, 0 behind"] {
-        prints(env, expected, &format!("{recover} {by_tenant} {column}:id:event:day"));
-    }
+    let recover = format!("{recover} {by_tenant} {column}:id:event:day");
+    prints(env, "3 checked, 3 missing", &recover);
+    // The tables agree with the keys, as they would if both had been restored.
+    fails(env, 1, "a restore cannot be ruled out", &recover);
+    prints(env, "3 checked, 0 missing, 0 behind", &format!("{recover} --complete"));
     for (key, value) in keys {
         assert_eq!(ok(env, &format!("alloc invoices:{key}")), format!("{}\n", value + 11));
     }
