@@ -202,8 +202,8 @@ pub(super) async fn publish_with_data(catalog: &Catalog, plan: &Plan) -> Result<
     let Evidence { name, row: Some(row), .. } = &plan.evidence else { return Ok(()) };
     let scanned = plan.evidence.contradictions().filter(|it| matches!(it.source, Source::Data(_)));
     let ids = scanned.filter_map(|seen| row.definition().align(seen.value));
-    let rows = ids.map(|id| Row { timestamp: id.into(), ..*row });
-    raise_to(&catalog.for_recovery(), name, Vec::from_iter(rows)).await?;
+    let rows: Vec<_> = ids.map(|id| Row { timestamp: id.into(), ..*row }).collect();
+    raise_to(&catalog.for_recovery(), name, rows).await?;
     notify_of_loss(catalog, name).await
 }
 

@@ -41,8 +41,8 @@ impl Reason {
     pub(super) fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::Suspicion, reason) | (reason, Self::Suspicion) => reason,
-            (Self::Request, reason) | (reason, Self::Request) => reason,
-            _ if self == other => self,
+            (Self::Request, _) => other,
+            _ if self == other || other == Self::Request => self,
             _ => Self::Change,
         }
     }

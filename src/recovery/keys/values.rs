@@ -25,6 +25,7 @@ use crate::values::{Definition, Key};
 /// blocking I/O. Every method fails with [`Error::Refused`] if that file cannot be used. Without
 /// the feature, all values stay in memory.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub struct KeyValues {
     pub(super) definition: Definition,
     /// The keys that may be behind.

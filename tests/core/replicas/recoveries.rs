@@ -51,16 +51,17 @@ async fn s19_a_server_publishes_all_keys_in_its_memory_and_its_directory() {
             || if has_directory { cluster.connect_from(&host) } else { cluster.connect() };
 
         let mut server = Client::from_handle(connect()).await.unwrap();
-        let mut _tickets = Cluster::use_tickets(&server).await;
+        let mut tickets = Cluster::use_tickets(&server).await;
         if has_directory {
             server = Client::from_handle(connect()).await.unwrap();
-            _tickets = server.per_key("tickets").await.unwrap();
-            _tickets.next_id("f").await.unwrap();
+            tickets = server.per_key("tickets").await.unwrap();
+            tickets.next_id("f").await.unwrap();
         }
 
         cluster.restore(&backup);
         cluster.recover(RecoveryOptions::default().complete(true)).await.unwrap();
         assert_eq!(ticket(&cluster.connect(), "busy").await.unwrap(), 302, "{has_directory}");
+        drop(tickets);
     }
 }
 
