@@ -131,7 +131,7 @@ fn three_nodes_files_a_rolling_restart_skips_none_of_many_sequences() {
     let server = Served::start_exactly(host.command(&[]), ["serve"].into_iter());
     wait_until("the first ID", || server.client().request("INCR s0") == ":1");
     for node in all_nodes() {
-        drop(stop_cleanly(node));
+        drop(stop_cleanly(node).with_gossip_wait());
     }
     wait_until("the nodes respond", || unreachable_nodes(&server).is_some_and(|it| it == "0"));
 
