@@ -31,7 +31,7 @@ pub struct Verified {
 /// Checks that the plan is complete and that source and target cannot issue the same ID.
 ///
 /// Changes nothing. The result applies to the current schema, so verify again after changing it.
-/// `docs/reference/migration-analysis.md` lists what the check cannot see.
+/// `docs/reference/migration-reference.md` lists what the check cannot see.
 ///
 /// # Errors
 ///

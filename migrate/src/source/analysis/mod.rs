@@ -3,7 +3,7 @@
 //! The analysis fails closed. A routine is understood only if every statement is on the allow-list
 //! and every name resolves; any other routine is [`Opaque`] and may write any column. All
 //! application routines are analyzed, so it does not matter whether a trigger, a default, an
-//! operator or a client calls them. See `docs/reference/migration-analysis.md`.
+//! operator or a client calls them. See `docs/reference/migration-reference.md`.
 //!
 //! Text passes through [`lexer`], then [`body`] and [`dml`], then [`resolve`]. Names are compared
 //! in lowercase, and an ambiguous name stands for all of its candidates.
