@@ -1,4 +1,4 @@
-//! Runs each console block of `docs/reference/recovery-reference.md` in a shell and compares its
+//! Runs each console block of `docs/reference/lost-writes.md` in a shell and compares its
 //! standard output.
 
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::env::{LSEQ, TestEnv};
 
-const PAGE: &str = include_str!("../../../../docs/reference/recovery-reference.md");
+const PAGE: &str = include_str!("../../../../docs/reference/lost-writes.md");
 
 #[test]
 fn examples_print_what_the_page_shows() {
