@@ -57,7 +57,7 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[Clock]:
     clock = Clock()
-    for module in ("_buffer", "_client", "_connection", "_transport"):
+    for module in ("_buffer", "_client", "_connection", "_deadline", "_transport"):
         monkeypatch.setattr(f"lamport_seq.{module}.monotonic", lambda: clock.now)
     monkeypatch.setattr("lamport_seq._transport.time", SimpleNamespace(sleep=clock.advance))
     monkeypatch.setattr("lamport_seq._transport._PAUSE", PATIENT / 4)

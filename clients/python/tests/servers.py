@@ -109,6 +109,7 @@ class Peer:
 
     def __init__(self, connection: socket.socket) -> None:
         self.connection = connection
+        self.request = b""
         # The header line with the nonce of the latest request.
         self.nonce = b""
 
@@ -137,7 +138,7 @@ class Scripted(socketserver.ThreadingTCPServer):
         peer = Peer(connection)
         try:
             while request := connection.recv(65536):
-                self.last_request = request
+                self.last_request = peer.request = request
                 self.requests.append((address[1], request.partition(b"\r\n")[0]))
                 peer.nonce = b"".join(re.findall(rb"Lseq-Nonce: \w+\r\n", request))
                 if not self.respond(peer):

@@ -6,6 +6,7 @@ import pytest
 
 from conftest import Clock
 from lamport_seq import Client, Unavailable
+from lamport_seq._deadline import Deadline, DiskWaits
 from servers import PATIENT, Peer, Scripted, http, sends, state
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
@@ -41,14 +42,14 @@ def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
         orders = Client(server.url, timeout=PATIENT).sequence("orders", buffered=True)
         with pytest.raises(Unavailable):
             orders.next_id()
-    buffer = orders._attach()
+    buffer, expired = orders._attach(), Deadline(0, DiskWaits())
     with pytest.raises(Unavailable, match="recently reported: the watermark store is down"):
-        buffer.wait(clock.now)
+        buffer.wait(expired)
     with buffer._requesting, pytest.raises(Unavailable, match=r"a refill; .* store is down"):
-        buffer.wait(clock.now)
+        buffer.wait(expired)
     clock.advance(60)
     with pytest.raises(Unavailable, match=r"\(timed out\)"):
-        buffer.wait(clock.now)
+        buffer.wait(expired)
 
 
 def test_a_server_learns_the_timeout_and_can_name_its_wait() -> None:

@@ -12,6 +12,7 @@ from unittest.mock import patch
 
 from lamport_seq import Client
 from lamport_seq._buffer import Buffer
+from lamport_seq._deadline import Deadline
 from servers import Store
 
 RATE = 100_000
@@ -42,7 +43,7 @@ def pace(client: Client) -> bool:
     waits: list[int] = []
     wait = Buffer.wait
 
-    def record_wait(buffer: Buffer, deadline: float) -> int:
+    def record_wait(buffer: Buffer, deadline: Deadline) -> int:
         waits.append(len(latencies))
         return wait(buffer, deadline)
 

@@ -5,13 +5,15 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use hyper::header::{HeaderMap, HeaderName};
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use tokio::time::timeout;
 
-use super::response::HttpError;
+use super::response::{HttpError, Response};
 
 /// The header in which a client says how long it waits for the response.
 const TIMEOUT: HeaderName = HeaderName::from_static("lseq-timeout-ms");
+/// The header by which a client recognizes that the same request will succeed if it waits longer.
+const WAITING_FOR: HeaderName = HeaderName::from_static("lseq-waiting-for");
 /// The most time that is left for the response to reach the client.
 const MAX_TRANSIT: Duration = Duration::from_millis(500);
 
@@ -25,25 +27,33 @@ pub(super) fn client_timeout(headers: &HeaderMap) -> Result<Option<Duration>, Ht
     }
 }
 
-/// Runs `allocation`, but fails shortly before the client's timeout if it `is_waiting` then.
-pub(super) async fn explain<T>(
+/// Runs `allocation`, but responds with status 503 shortly before the client's timeout if it
+/// `is_waiting` then.
+pub(super) async fn explain(
     name: &str,
-    allocation: impl Future<Output = Result<T, HttpError>>,
+    allocation: impl Future<Output = Result<Response, HttpError>>,
     client_timeout: Option<Duration>,
     is_waiting: impl FnOnce() -> bool,
-) -> Result<T, HttpError> {
+) -> Result<Response, HttpError> {
     let mut allocation = pin!(allocation);
     let Some(limit) = client_timeout else { return allocation.await };
 
     let transit = MAX_TRANSIT.min(limit / 5);
     match timeout(limit.saturating_sub(transit), &mut allocation).await {
         Ok(result) => result,
-        Err(_) if is_waiting() => Err(HttpError::unavailable(format!(
-            "the next IDs of `{name}` are waiting for the cluster's disks, which takes about 15 \
-             seconds with Cassandra's default settings; a longer timeout covers this wait"
-        ))),
+        Err(_) if is_waiting() => Ok(waiting(name)),
         Err(_) => allocation.await,
     }
+}
+
+fn waiting(name: &str) -> Response {
+    let detail = format!(
+        "the next IDs of `{name}` are waiting for the cluster's disks, which takes about 15 \
+         seconds with Cassandra's default settings; a longer timeout covers this wait"
+    );
+    let mut response = HttpError::unavailable(detail).into_response();
+    response.headers_mut().insert(WAITING_FOR, HeaderValue::from_static("disks"));
+    response
 }
 
 #[cfg(test)]
@@ -52,22 +62,29 @@ mod tests {
 
     use super::*;
 
-    async fn slow_allocation() -> Result<(), HttpError> {
-        sleep(Duration::from_secs(15)).await;
-        Ok(())
+    async fn respond(limit: Option<Duration>, is_waiting: bool) -> Response {
+        let allocation = async {
+            sleep(Duration::from_secs(15)).await;
+            Ok(Response::default())
+        };
+        let result = explain("orders", allocation, limit, || is_waiting).await;
+        result.unwrap_or_else(HttpError::into_response)
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_wait_that_outlasts_the_client_ends_a_request() {
         let short = Duration::from_secs(2);
         let began = Instant::now();
-        let error = explain("orders", slow_allocation(), Some(short), || true).await.unwrap_err();
-        assert!(error.detail.contains("`orders` are waiting for the cluster's disks"));
+        let response = respond(Some(short), true).await;
         assert!(began.elapsed() < short);
+        assert_eq!(response.status().as_u16(), 503);
+        assert_eq!(response.headers()["Lseq-Waiting-For"], "disks");
+        let body = format!("{:?}", response.body());
+        assert!(body.contains("`orders` are waiting for the cluster's disks"), "{body}");
 
-        assert!(explain("orders", slow_allocation(), Some(short), || false).await.is_ok());
+        assert!(respond(Some(short), false).await.status().is_success());
         for patient in [None, Some(8 * short), Some(Duration::from_millis(u64::MAX))] {
-            assert!(explain("orders", slow_allocation(), patient, || true).await.is_ok());
+            assert!(respond(patient, true).await.status().is_success());
         }
     }
 

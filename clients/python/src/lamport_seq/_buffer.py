@@ -3,9 +3,11 @@
 import logging
 import threading
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic
 
+from ._deadline import Deadline
 from ._errors import Exhausted, IdError, InvalidRequest, NotFound, Stopped
 from ._transport import Transport, unavailable
 
@@ -25,12 +27,14 @@ class Buffer:
     the order in which the servers sent them.
     """
 
-    def __init__(self, transport: Transport, name: str, timeout: float, max_age: float) -> None:
+    def __init__(
+        self, transport: Transport, name: str, new_deadline: Callable[[], Deadline], max_age: float
+    ) -> None:
         self.current: tuple[deque[int], float] = (deque(), 0.0)
         self.is_strict = False
         self._transport = transport
         self._name = name
-        self._timeout = timeout
+        self._new_deadline = new_deadline
         self._max_age = max_age
         self._requesting = threading.Lock()
         # Guards the fields below, and is never held during a request.
@@ -47,10 +51,10 @@ class Buffer:
         with self._lock:
             return self._take(monotonic())
 
-    def wait(self, deadline: float) -> int:
+    def wait(self, deadline: Deadline) -> int:
         """Returns an ID, after waiting for the request in progress or making a new one."""
         if not self.is_strict:
-            has_turn = self._requesting.acquire(timeout=max(0.0, deadline - monotonic()))
+            has_turn = deadline.acquire(self._requesting)
             try:
                 if (value := self.take()) is not None:
                     return value
@@ -102,7 +106,7 @@ class Buffer:
     def _is_low(self) -> bool:
         return sum(len(batch) for batch, _ in self._queue) < self._wanted
 
-    def _request_first(self, deadline: float) -> int:
+    def _request_first(self, deadline: Deadline) -> int:
         batch, expires = self._request(deadline)
         if self.is_strict:
             return batch[0]
@@ -117,7 +121,7 @@ class Buffer:
                         self._refilling = self._is_low()
                         if not self._refilling:
                             return
-                    entry = self._request(monotonic() + self._timeout)
+                    entry = self._request(self._new_deadline())
                     with self._lock:
                         if not self.is_strict:
                             self._queue.append(entry)
@@ -126,7 +130,7 @@ class Buffer:
             with self._lock:
                 self._refilling = False
 
-    def _request(self, deadline: float) -> tuple[list[int], float]:
+    def _request(self, deadline: Deadline) -> tuple[list[int], float]:
         """Returns new IDs and the time when they expire. The caller holds `_requesting`."""
         count = max(1, min(self._wanted, self._max_count))
         expires = monotonic() + self._max_age

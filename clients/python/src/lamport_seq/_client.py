@@ -6,12 +6,14 @@ import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from math import ceil
 from time import monotonic
 from typing import NoReturn, Self, TypeVar
 
 from ._buffer import Buffer
 from ._connection import Server, Trust
+from ._deadline import DEFAULT_TIMEOUT, Deadline, DiskWaits
 from ._errors import InvalidRequest
 from ._fork import process_flag
 from ._protocol import Key, State, spell
@@ -31,10 +33,11 @@ class _Session:
     this package looks up everything that blocks in its module at the time of use.
     """
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, timeout: float | None) -> None:
         self.is_ours = process_flag()
         self.lock_type = threading.Lock
         self.transport = transport
+        self.new_deadline = partial(Deadline, timeout, DiskWaits())
         self.buffers: dict[str, Buffer] = {}
         self.executor = ThreadPoolExecutor(MAX_REQUESTS, "lamport-seq")
 
@@ -49,7 +52,9 @@ class Client:
         urls: The HTTP address of a server, or of several to fail over between.
         password: The servers' password.
         ca_file: A PEM file with the certificates to trust instead of the system's.
-        timeout: The time limit in seconds for one call, across all servers.
+        timeout: The time limit in seconds for one call, across all servers. The default is 2
+            seconds, plus 60 if a server reports that it is waiting for the cluster's disks. A limit
+            that you set is never extended.
         max_age: The time in seconds after which buffered IDs are burned.
     """
 
@@ -59,10 +64,12 @@ class Client:
         *,
         password: str | None = None,
         ca_file: str | os.PathLike[str] | None = None,
-        timeout: float = 2.0,
+        timeout: float | None = None,
         max_age: float = 60.0,
     ) -> None:
-        for name, seconds in (("timeout", timeout), ("max_age", max_age)):
+        self._timeout = timeout
+        self._usual_timeout = DEFAULT_TIMEOUT if timeout is None else timeout
+        for name, seconds in (("timeout", self._usual_timeout), ("max_age", max_age)):
             if not 0 < seconds <= 86400:
                 raise ValueError(f"`{name}` must be more than 0 and at most 86400 seconds")
         if ca_file == "":
@@ -72,11 +79,10 @@ class Client:
         self._servers = [Server.parse(url, password, trust) for url in urls]
         if not self._servers:
             raise ValueError("`urls` is empty; pass the URL of at least one server")
-        self._timeout = timeout
         self._max_age = max_age
         # Every clone of a memory snapshot would issue the same buffered IDs.
         self._may_buffer = os.environ.get("AWS_LAMBDA_INITIALIZATION_TYPE") != "snap-start"
-        self._last_session = _Session(self._new_transport())
+        self._last_session = _Session(self._new_transport(), self._timeout)
 
     def sequence(self, name: str, *, buffered: bool = False) -> "Sequence":
         """Returns a sequence without contacting a server. `lseq create` must have created it.
@@ -104,14 +110,14 @@ class Client:
         raise TypeError("a Client cannot be copied or pickled; share it, or create another")
 
     def _new_transport(self) -> Transport:
-        return HttpTransport(self._servers, self._timeout)
+        return HttpTransport(self._servers, self._usual_timeout)
 
     def _session(self) -> _Session:
         # A lock could be inherited while it is held. Without one, threads of a new child may each
         # create a session, which can only leave a gap.
         session = self._last_session
         if not session.is_ours[0] or session.lock_type is not threading.Lock:
-            session = self._last_session = _Session(self._new_transport())
+            session = self._last_session = _Session(self._new_transport(), self._timeout)
         return session
 
 
@@ -171,20 +177,20 @@ class Sequence:
     def __reduce__(self) -> NoReturn:
         raise TypeError("a Sequence cannot be copied or pickled; share it, or pass its name")
 
-    def _deadline(self) -> float:
-        return monotonic() + self._client._timeout
+    def _deadline(self) -> Deadline:
+        return self._client._session().new_deadline()
 
     def _attach(self) -> Buffer:
         """Returns this process's buffer, and remembers it for `next_id`."""
         client = self._client
         session = client._session()
         if (buffer := session.buffers.get(self._name)) is None:
-            buffer = Buffer(session.transport, self._name, client._timeout, client._max_age)
+            buffer = Buffer(session.transport, self._name, session.new_deadline, client._max_age)
             buffer = session.buffers.setdefault(self._name, buffer)
         self._attached = (buffer, session.is_ours)
         return buffer
 
-    def _fetch(self, count: int, key: Key | None, deadline: float) -> list[int]:
+    def _fetch(self, count: int, key: Key | None, deadline: Deadline) -> list[int]:
         text = None if key is None else spell(key)
         if count < 0:
             raise InvalidRequest(f"cannot get {count} IDs; the count must not be negative")
@@ -207,7 +213,7 @@ class Sequence:
 
     def _burn_through(self, last: int, state: State) -> None:
         """Burns the IDs up to the reserved ID `last` that the servers or this process hold."""
-        servers, timeout = self._client._servers, self._client._timeout
+        servers, timeout = self._client._servers, self._client._usual_timeout
         count = 1
         while count > 0:
             batches = []
@@ -227,7 +233,7 @@ class Sequence:
         text = None if key is None else spell(key)
         return self._client._session().transport.read(self._name, text, stored, self._deadline())
 
-    async def _in_thread(self, call: Callable[[float], _T]) -> _T:
+    async def _in_thread(self, call: Callable[[Deadline], _T]) -> _T:
         # The deadline includes any wait for a thread.
         executor = self._client._session().executor
         return await asyncio.get_running_loop().run_in_executor(executor, call, self._deadline())

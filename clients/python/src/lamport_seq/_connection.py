@@ -139,8 +139,13 @@ class Pool:
         self._idle: deque[socket.socket] = deque()
         weakref.finalize(self, _close_surplus, self._idle, 0)
 
-    def request(self, method: str, path: str, deadline: float) -> Response:
-        """Returns the response. Raises OSError if there is none, or ValueError if it is invalid."""
+    def request(
+        self, method: str, path: str, deadline: float, *, is_slow: bool = False
+    ) -> Response:
+        """Returns the response. Raises OSError if there is none, or ValueError if it is invalid.
+
+        `is_slow` means that a delay is expected, so that a second request would only burn IDs.
+        """
         head = f"{method} {self.server.path}{path} HTTP/1.1\r\n{self.server.headers}"
         # There may be no idle connection, or the server may have closed it in the meantime.
         with (
@@ -148,7 +153,7 @@ class Pool:
             closing(_Exchange(self._idle.pop())) as reused,
         ):
             reused.send(head, deadline)
-            if not self._is_only:
+            if is_slow or not self._is_only:
                 return self._finish(reused, deadline)
             with suppress(TimeoutError):
                 return self._finish(reused, _half(deadline))

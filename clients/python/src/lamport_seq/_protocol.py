@@ -80,6 +80,7 @@ class Response:
     content_type: str
     body: bytes
     nonce: str | None
+    is_waiting_for_disks: bool = False
 
 
 def spell(key: Key) -> str:
@@ -156,7 +157,8 @@ def parse_response(data: bytes) -> Response | None:
     if len(body) < int(length):
         return None
     content_type = headers.get("content-type", "").partition(";")[0]
-    return Response(int(status[1]), content_type, body, headers.get("lseq-nonce"))
+    is_waiting = status[1] == "503" and headers.get("lseq-waiting-for") == "disks"
+    return Response(int(status[1]), content_type, body, headers.get("lseq-nonce"), is_waiting)
 
 
 def parse_batch(response: Response, count: int) -> Batch:

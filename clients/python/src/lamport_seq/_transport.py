@@ -10,6 +10,7 @@ from time import monotonic
 from typing import Protocol, TypeVar
 
 from ._connection import Pool, Server
+from ._deadline import Deadline
 from ._errors import Unavailable, UntrustedCertificate
 from ._protocol import Batch, Response, State, parse_batch, parse_state, target
 
@@ -21,16 +22,18 @@ MAX_REQUESTS = 64
 _PAUSE = 0.05
 # For this many seconds, a server's reason for a failure also explains calls that time out.
 _REPORT_AGE = 60.0
+# The time limit in seconds for a request to a server that is waiting for the cluster's disks.
+_PATIENCE = 30.0
 _RETRY = "try again, which can only leave a gap"
 
 
 class Transport(Protocol):
-    """A source of IDs. Its calls raise an IdError by `deadline` on the monotonic clock."""
+    """A source of IDs. Its calls raise an IdError by `deadline`."""
 
-    def fetch(self, name: str, count: int, key: str | None, deadline: float) -> Batch:
+    def fetch(self, name: str, count: int, key: str | None, deadline: Deadline) -> Batch:
         """Returns `count` IDs."""
 
-    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
+    def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
 
     def explain(self, reason: str) -> str:
@@ -50,12 +53,12 @@ class HttpTransport:
         self._turns = threading.Semaphore(MAX_REQUESTS)
         self._last_report = ("", 0.0)
 
-    def fetch(self, name: str, count: int, key: str | None, deadline: float) -> Batch:
+    def fetch(self, name: str, count: int, key: str | None, deadline: Deadline) -> Batch:
         """Returns `count` IDs."""
         parse = partial(parse_batch, count=count)
         return self._call(name, "POST", target(name, count, key), parse, deadline)
 
-    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
+    def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
         parse = partial(parse_state, stored=stored)
         return self._call(name, "GET", target(name, None, key), parse, deadline)
@@ -71,25 +74,24 @@ class HttpTransport:
             pool.close()
 
     def _call(
-        self, name: str, method: str, path: str, parse: Callable[[Response], _T], deadline: float
+        self, name: str, method: str, path: str, parse: Callable[[Response], _T], deadline: Deadline
     ) -> _T:
         """Tries the servers in turn until the deadline, first the one that responded last.
 
         Any error but Unavailable is final. In particular, a server that has not yet noticed a
         rollback could issue duplicates of a sequence that another has stopped.
         """
-        if not self._turns.acquire(timeout=max(0.0, deadline - monotonic())):
+        if not deadline.acquire(self._turns):
             raise unavailable(name, self.explain(f"timed out behind {MAX_REQUESTS} other requests"))
         failures: dict[str, str] = {}
         untrusted: set[Pool] = set()
         is_explained = False
         first = index = self._preferred
         try:
-            while (now := monotonic()) < deadline:
+            while monotonic() < deadline.end or (not is_explained and deadline.extend_if_held_up()):
                 pool = self._pools[index]
                 try:
-                    limit = min(deadline, now + self._attempt_timeout)
-                    return parse(pool.request(method, path, limit))
+                    return parse(self._request(pool, method, path, deadline))
                 except ssl.SSLCertVerificationError as error:
                     failures[pool.server.url] = str(error)
                     untrusted.add(pool)
@@ -105,7 +107,7 @@ class HttpTransport:
                 pool.close()
                 self._preferred = index = (index + 1) % len(self._pools)
                 if index == first:
-                    time.sleep(max(0.0, min(_PAUSE, deadline - monotonic())))
+                    time.sleep(max(0.0, min(_PAUSE, deadline.end - monotonic())))
         finally:
             self._turns.release()
         reasons = "; ".join(f"{url}: {reason}" for url, reason in failures.items())
@@ -117,6 +119,19 @@ class HttpTransport:
         if is_explained:
             raise Unavailable(f"cannot get an ID from {name!r} ({reasons}); {_RETRY}")
         raise unavailable(name, self.explain(reasons or "timed out"))
+
+    def _request(self, pool: Pool, method: str, path: str, deadline: Deadline) -> Response:
+        """Asks one server. With the default timeout, outlasts its wait for the cluster's disks."""
+        limit = min(deadline.end, monotonic() + self._attempt_timeout)
+        response = pool.request(method, path, limit)
+        if not (response.is_waiting_for_disks and deadline.is_default):
+            return response
+
+        # This server has already reserved the IDs. Another would reserve more, and wait longer.
+        deadline.extend()
+        with deadline.waits.track():
+            limit = min(deadline.end, monotonic() + _PATIENCE)
+            return pool.request(method, path, limit, is_slow=True)
 
 
 def unavailable(name: str, reason: str) -> Unavailable:

@@ -4,6 +4,7 @@ from collections import Counter
 from threading import Lock
 
 from ._client import Client
+from ._deadline import Deadline
 from ._errors import IdError, InvalidRequest
 from ._protocol import Batch, State
 from ._transport import Transport
@@ -37,7 +38,7 @@ class _Counters:
         self._last: Counter[tuple[str, str | None]] = Counter()
         self._per_key: dict[str, bool] = {}
 
-    def fetch(self, name: str, count: int, key: str | None, deadline: float) -> Batch:
+    def fetch(self, name: str, count: int, key: str | None, deadline: Deadline) -> Batch:
         if self.error is not None:
             raise self.error
         with self._lock:
@@ -47,7 +48,7 @@ class _Counters:
             self._last[name, key] += count
         return Batch(list(range(first, first + count)), strict=True, max_count=count)
 
-    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
+    def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         raise IdError("a FakeClient stores no sequences; use it only in tests")
 
     def explain(self, reason: str) -> str:

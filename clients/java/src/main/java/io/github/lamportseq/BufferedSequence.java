@@ -42,7 +42,7 @@ final class BufferedSequence implements Sequence {
     private final Source source;
     private final Supplier<String> explainTimeout;
     private final Scheduler scheduler;
-    private final Duration timeout;
+    private final Supplier<Deadline> deadlines;
     private final long maxAgeNanos;
     private final double windowNanos;
 
@@ -69,14 +69,14 @@ final class BufferedSequence implements Sequence {
             Source source,
             Supplier<String> explainTimeout,
             Scheduler scheduler,
-            Duration timeout,
+            Supplier<Deadline> deadlines,
             Duration maxAge) {
         this.name = name;
         this.unbuffered = unbuffered;
         this.source = source;
         this.explainTimeout = explainTimeout;
         this.scheduler = scheduler;
-        this.timeout = timeout;
+        this.deadlines = deadlines;
         maxAgeNanos = maxAge.toNanos();
         // The buffer holds less than three windows of IDs, so steady demand uses them in time.
         windowNanos = Math.min(DEMAND_WINDOW.toNanos(), maxAgeNanos / 4);
@@ -99,7 +99,7 @@ final class BufferedSequence implements Sequence {
     public long[] nextIds(int count) {
         return count <= 0
                 ? unbuffered.nextIds(count)
-                : allocate(count, Deadline.after(timeout)).ids();
+                : allocate(count, deadlines.get()).ids();
     }
 
     @Override
@@ -114,7 +114,7 @@ final class BufferedSequence implements Sequence {
     }
 
     private long nextIdSlowly() {
-        Deadline deadline = Deadline.after(timeout);
+        Deadline deadline = deadlines.get();
         lock.lock();
         try {
             while (current != null || !reserve.isEmpty() || refilling) {
@@ -124,7 +124,8 @@ final class BufferedSequence implements Sequence {
                     return current.id(index);
                 } else if (current != null || !reserve.isEmpty()) {
                     switchBlock();
-                } else if (changed.awaitNanos(deadline.nanosLeft()) <= 0) {
+                } else if (changed.awaitNanos(deadline.nanosLeft()) <= 0
+                        && !deadline.extendIfHeldUp()) {
                     throw new IdException.Unavailable("the buffer of `" + name + "` is empty, and"
                             + " no server answered in time" + explainTimeout.get());
                 }
@@ -175,7 +176,7 @@ final class BufferedSequence implements Sequence {
         try {
             while (count > 0) {
                 long expiry = scheduler.nanoTime() + maxAgeNanos;
-                count = store(allocate(count, Deadline.after(timeout)), expiry);
+                count = store(allocate(count, deadlines.get()), expiry);
                 failing.set(false);
             }
         } catch (IdException failure) {

@@ -110,6 +110,7 @@ public interface IdClient extends AutoCloseable {
         private String password;
         private Path caFile;
         private Duration timeout = Duration.ofSeconds(2);
+        private boolean defaultTimeout = true;
         private Duration maxAge = Duration.ofSeconds(60);
         private int maxConnections = 32;
         private boolean buffering = true;
@@ -144,11 +145,15 @@ public interface IdClient extends AutoCloseable {
         /**
          * Limits the total time of a call. Each server gets an equal share.
          *
-         * @param timeout from 1 ms to one day; the default is 2 seconds
+         * <p>The default is 2 seconds, plus 60 if a server reports that it is waiting for the
+         * cluster's disks. A limit that you set is never extended.
+         *
+         * @param timeout from 1 ms to one day
          * @return this builder
          */
         public Builder timeout(Duration timeout) {
             this.timeout = checked("timeout", timeout);
+            defaultTimeout = false;
             return this;
         }
 
@@ -235,7 +240,8 @@ public interface IdClient extends AutoCloseable {
                     : "Basic " + base64.encodeToString((":" + password).getBytes(UTF_8));
             return new Settings(
                     servers, authorization, caFile == null ? null : Tls.trusting(caFile), proxy,
-                    timeout, maxAge, maxConnections, buffering && !Snapshots.areAnnounced());
+                    timeout, defaultTimeout, maxAge, maxConnections,
+                    buffering && !Snapshots.areAnnounced());
         }
 
         private static Duration checked(String setting, Duration value) {

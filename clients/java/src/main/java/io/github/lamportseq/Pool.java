@@ -43,11 +43,10 @@ final class Pool {
     }
 
     /**
-     * Sends a request. If a reused connection fails, or any is silent for half of the client's
-     * timeout, the request is repeated on a new one, which a load balancer can give to another
-     * server.
+     * Sends a request. If a reused connection fails, or any is silent for {@code patience}, the
+     * request is repeated on a new one, which a load balancer can give to another server.
      */
-    Response send(String method, String path, String headers, Deadline deadline)
+    Response send(String method, String path, String headers, Deadline deadline, Duration patience)
             throws IOException, InterruptedException {
         if (!permits.tryAcquire(deadline.nanosLeft(), NANOSECONDS)) {
             throw new SocketTimeoutException("all connections are busy; see `maxConnections`");
@@ -59,7 +58,7 @@ final class Pool {
             Connection reused = takeIdle();
             try {
                 request.start(reused == null ? new Connection(server, settings, index) : reused);
-                return request.await(deadline.within(settings.timeout().dividedBy(2)));
+                return request.await(deadline.within(patience));
             } catch (IOException failure) {
                 if (deadline.nanosLeft() <= 0 || reused == null && request.pending.isEmpty()) {
                     throw failure;

@@ -67,17 +67,17 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
 
     @Override
     public OptionalLong check(String name, long... storedIds) {
-        return OptionalLong.of(servers.check(name, storedIds, deadline()));
+        return OptionalLong.of(servers.check(name, storedIds, servers.deadline()));
     }
 
     @Override
     public Optional<Definition> definition(String name) {
-        return Optional.of(servers.definition(name, deadline()));
+        return Optional.of(servers.definition(name, servers.deadline()));
     }
 
     @Override
     public void ping() {
-        servers.ping(deadline());
+        servers.ping(servers.deadline());
     }
 
     @Override
@@ -93,18 +93,16 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
         if (count < 0) {
             throw new IllegalArgumentException("count must not be negative, but is " + count);
         }
-        return count == 0 ? new long[0] : servers.allocate(name, key, count, deadline()).ids();
-    }
-
-    private Deadline deadline() {
-        return Deadline.after(settings.timeout());
+        return count == 0
+                ? new long[0]
+                : servers.allocate(name, key, count, servers.deadline()).ids();
     }
 
     private BufferedSequence newBuffer(String name) {
         BufferedSequence.Source source =
                 (count, deadline) -> servers.allocate(name, null, count, deadline);
         return new BufferedSequence(name, sequence(name), source, servers::explainTimeout, this,
-                settings.timeout(), settings.maxAge());
+                servers::deadline, settings.maxAge());
     }
 
     @Override

@@ -22,10 +22,19 @@ final class Servers {
     }
 
     /** A server's own reason why it cannot complete a call now, although another server may. */
-    static final class Outage extends IOException {
+    static class Outage extends IOException {
         private static final long serialVersionUID = 1;
 
         Outage(String reason) {
+            super(reason);
+        }
+    }
+
+    /** The server is waiting for the cluster's disks, and will then have the IDs. */
+    private static final class DiskWait extends Outage {
+        private static final long serialVersionUID = 1;
+
+        DiskWait(String reason) {
             super(reason);
         }
     }
@@ -38,6 +47,11 @@ final class Servers {
     /** The pause after every server has failed once more. */
     private static final long PAUSE_NANOS = Duration.ofMillis(50).toNanos();
 
+    /** The time limit for a request to a server that is waiting for the cluster's disks. */
+    private static final Duration PATIENCE = Duration.ofSeconds(30);
+
+    private final Settings settings;
+    private final DiskWaits waits = new DiskWaits();
     private final List<Pool> pools;
     private final String commonHeaders;
     private final Duration share;
@@ -48,12 +62,20 @@ final class Servers {
     private volatile Report lastReport;
 
     Servers(Settings settings, BufferedSequence.Scheduler scheduler) {
+        this.settings = settings;
         pools = settings.servers().stream().map(url -> new Pool(url, settings, scheduler)).toList();
         String credentials = settings.authorization();
         commonHeaders = "User-Agent: lamport-seq-java\r\nContent-Length: 0\r\n"
                 + (credentials == null ? "" : "Authorization: " + credentials + "\r\n");
         share = settings.timeout().dividedBy(pools.size());
         preferred = ThreadLocalRandom.current().nextInt(pools.size());
+    }
+
+    /** Returns the deadline of a call that begins now. */
+    Deadline deadline() {
+        return settings.defaultTimeout()
+                ? Deadline.extensible(settings.timeout(), waits)
+                : Deadline.after(settings.timeout());
     }
 
     /** Allocates exactly {@code count} IDs, for {@code key} unless it is null. */
@@ -99,11 +121,11 @@ final class Servers {
         Map<Pool, IOException> failures = new LinkedHashMap<>();
         int first = preferred;
         try {
-            for (int attempt = 0; deadline.nanosLeft() > 0; attempt++) {
+            for (int attempt = 0; hasTime(deadline, 0, failures); attempt++) {
                 int server = (first + attempt) % pools.size();
                 Pool pool = pools.get(server);
                 try {
-                    return parser.parse(request(pool, method, path, deadline.within(share)));
+                    return parser.parse(ask(pool, method, path, deadline));
                 } catch (IOException failure) {
                     // Behind a load balancer, these connections may lead to the same failed server.
                     pool.closeIdle();
@@ -121,7 +143,7 @@ final class Servers {
                         throw new IdException.UntrustedCertificate("no server is trusted"
                                 + describe(failures) + "; check `caFile`, the host name in the"
                                 + " URL and the certificate's expiry date");
-                    } else if (deadline.nanosLeft() < 2 * PAUSE_NANOS) {
+                    } else if (!hasTime(deadline, 2 * PAUSE_NANOS, failures)) {
                         break;
                     }
                     TimeUnit.NANOSECONDS.sleep(PAUSE_NANOS);
@@ -130,9 +152,17 @@ final class Servers {
         } catch (InterruptedException interrupted) {
             throw interrupted();
         }
-        boolean explained = failures.values().stream().anyMatch(Outage.class::isInstance);
         throw new IdException.Unavailable("no server " + goal + " in time" + describe(failures)
-                + (explained ? "; try again" : explainTimeout()));
+                + (isExplained(failures) ? "; try again" : explainTimeout()));
+    }
+
+    /** Returns whether more than {@code nanos} are left, after any extension of the deadline. */
+    private static boolean hasTime(Deadline deadline, long nanos, Map<Pool, IOException> failures) {
+        return deadline.nanosLeft() > nanos || !isExplained(failures) && deadline.extendIfHeldUp();
+    }
+
+    private static boolean isExplained(Map<Pool, IOException> failures) {
+        return failures.values().stream().anyMatch(Outage.class::isInstance);
     }
 
     /** Returns the end of the message for a timeout, with what a server has recently reported. */
@@ -148,12 +178,35 @@ final class Servers {
         return new IdException.Unavailable("interrupted while waiting for an ID");
     }
 
+    /** Asks one server. With the default timeout, outlasts its wait for the cluster's disks. */
+    private Response ask(Pool pool, String method, String path, Deadline deadline)
+            throws IOException, InterruptedException {
+        try {
+            Duration patience = settings.timeout().dividedBy(2);
+            return request(pool, method, path, deadline.within(share), patience);
+        } catch (DiskWait wait) {
+            if (deadline.isFixed()) {
+                throw wait;
+            }
+        }
+
+        // This server has already reserved the IDs. Another would reserve more, and wait longer.
+        deadline.extend();
+        waits.begin();
+        try {
+            return request(pool, method, path, deadline.within(PATIENCE), PATIENCE);
+        } finally {
+            waits.end();
+        }
+    }
+
     /** Returns a successful response to this very request. */
-    private Response request(Pool pool, String method, String path, Deadline deadline)
+    private Response request(
+            Pool pool, String method, String path, Deadline deadline, Duration patience)
             throws IOException, InterruptedException {
         String nonce = UUID.randomUUID().toString().replace("-", "");
         String headers = commonHeaders + "Lseq-Nonce: " + nonce + "\r\n";
-        Response response = pool.send(method, path, headers, deadline);
+        Response response = pool.send(method, path, headers, deadline, patience);
         checkNonce(response, nonce);
         int status = response.status();
         if (status == 200) {
@@ -174,7 +227,9 @@ final class Servers {
                 case 500 -> kind.equals("refused")
                         ? new IdException(message)
                         : new IdException.Stopped(message);
-                default -> throw new Outage(detail);
+                default -> throw response.header("lseq-waiting-for").equals("disks")
+                        ? new DiskWait(detail)
+                        : new Outage(detail);
             };
         }
         throw new ProtocolException("HTTP status " + status + " from a proxy or another program");

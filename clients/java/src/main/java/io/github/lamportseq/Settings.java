@@ -11,6 +11,7 @@ record Settings(
         SSLContext tls,
         Address proxy,
         Duration timeout,
+        boolean defaultTimeout,
         Duration maxAge,
         int maxConnections,
         boolean buffering) {}

@@ -35,7 +35,8 @@ class BufferedSequenceTest implements BufferedSequence.Scheduler {
     private IdException failure;
 
     private final Sequence orders = new BufferedSequence(
-            "orders", null, this::allocate, () -> "", this, Duration.ofMillis(1), MAX_AGE);
+            "orders", null, this::allocate, () -> "", this,
+            () -> Deadline.after(Duration.ofMillis(1)), MAX_AGE);
 
     private Allocation allocate(long count, Deadline deadline) {
         counts.add(count);

@@ -1,0 +1,21 @@
+package io.github.lamportseq;
+
+/** The requests of one client that wait for the cluster's disks, and so can hold up other calls. */
+final class DiskWaits {
+    private int current;
+    private long lastEnd = System.nanoTime();
+
+    synchronized void begin() {
+        current++;
+    }
+
+    synchronized void end() {
+        current--;
+        lastEnd = System.nanoTime();
+    }
+
+    /** Returns whether a request has waited after {@code nanoTime}. */
+    synchronized boolean anySince(long nanoTime) {
+        return current > 0 || lastEnd - nanoTime > 0;
+    }
+}
