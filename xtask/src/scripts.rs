@@ -43,6 +43,8 @@ pub(crate) enum Bench {
     Availability(Arguments),
     /// Compare with other generators, or with Redis and PostgreSQL (LSEQ generators|servers)
     Compare(Arguments),
+    /// Time each command and interface at two sizes (LSEQ [CASE...]); requires LSEQ_TEST_CASSANDRA
+    Product(Arguments),
     /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
     Java(Arguments),
     /// Measure the Python client (bench|compare LSEQ)
@@ -88,6 +90,7 @@ impl Bench {
             }
             Self::Availability(given) => (script("xtask/availability/run"), given),
             Self::Compare(given) => (python("xtask/compare/main.py"), given),
+            Self::Product(given) => (python("xtask/compare/product.py"), given),
             Self::Java(given) => (script("clients/java/bench/run"), given),
             Self::Python(given) => (script("clients/python/tools/run"), given),
         };
