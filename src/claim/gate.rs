@@ -14,7 +14,7 @@ use crate::evidence::Urgency;
 use crate::protocol::checks::Checks;
 use crate::protocol::protection::{Gate, Ownership, Preparation, Step};
 use crate::protocol::{Protocol, Retry, Start};
-use crate::runtime::{Backoff, BoxFuture};
+use crate::runtime::Backoff;
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
@@ -33,11 +33,6 @@ struct Wait {
 }
 
 impl Gate for ClaimGate {
-    fn read_ahead<'a>(&'a self, protocol: &'a Protocol, deadline: Instant) -> BoxFuture<'a, ()> {
-        // A read of a declared watermark store is never shared.
-        protocol.prefetch_evidence(Urgency::Claimed, deadline)
-    }
-
     fn before_write<'a>(
         &'a mut self,
         checks: &'a mut Checks<'_>,

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Protocol;
+use super::kept_turn::{IDLE, TurnHolder};
 use super::place::ListClock;
 use crate::error::{CONTENTION_HINT, Error};
 use crate::runtime::{Tag, lock};
@@ -20,6 +21,8 @@ use crate::store::StoreError;
 const MEMORY: Duration = Duration::from_secs(5);
 /// A key is busy if its client pauses for less than this between two reservations.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
+/// Another client's write shows contention only if this client's last attempt was this recent.
+const RECENT: Duration = Duration::from_secs(1);
 /// The longest that contention can delay a transaction. Cassandra gives up after at most 1.8 s by
 /// default, whereas a node that does not respond is noticed after 3 s.
 const MAX_CONGESTION: Duration = Duration::from_millis(2500);
@@ -35,6 +38,7 @@ pub(super) fn is_congestion(took: Duration) -> bool {
 pub(super) struct Contention {
     is_key: bool,
     state: Mutex<State>,
+    pub(super) turn: TurnHolder,
 }
 
 #[derive(Debug, Default)]
@@ -43,7 +47,13 @@ struct State {
     first_clock: Option<ListClock>,
     /// When another client was last seen writing or waiting.
     other_client: Option<Instant>,
+    /// When this client last waited behind another.
+    last_wait: Option<Instant>,
     last_attempt: Option<Instant>,
+    /// Whether the last reservation has succeeded.
+    has_succeeded: bool,
+    /// How many reservations in a row have begun without a pause.
+    streak: u32,
     /// When the current reservation began.
     began: Option<Instant>,
     /// Whether it began right after the previous one.
@@ -62,7 +72,36 @@ impl Contention {
         let mut state = lock(&self.state);
         state.began = Some(Instant::now());
         state.is_busy = is_within(BUSY_PAUSE, state.last_attempt);
+        let has_paused = !is_within(IDLE, state.last_attempt);
+        state.streak = if has_paused { 0 } else { state.streak.saturating_add(1) };
         state.conflicts = 0;
+    }
+
+    /// Records the end of a reservation.
+    pub(super) fn end(&self, has_succeeded: bool) {
+        lock(&self.state).has_succeeded = has_succeeded;
+    }
+
+    pub(super) fn streak(&self) -> u32 {
+        lock(&self.state).streak
+    }
+
+    /// Returns whether the current reservation began right after a successful one.
+    pub(super) fn follows_success(&self) -> bool {
+        let state = lock(&self.state);
+        state.is_busy && state.has_succeeded
+    }
+
+    /// Returns whether the client's last attempt is too old to date another client's write.
+    pub(super) fn has_paused(&self) -> bool {
+        lock(&self.state).last_attempt.is_some_and(|time| time.elapsed() >= RECENT)
+    }
+
+    /// Records that another client is ahead in the line.
+    pub(super) fn note_wait(&self) {
+        let mut state = lock(&self.state);
+        state.last_wait = Some(Instant::now());
+        state.other_client = state.last_wait;
     }
 
     pub(super) fn end_attempt(&self) {
@@ -73,7 +112,7 @@ impl Contention {
         lock(&self.state).conflicts += 1;
     }
 
-    pub(super) fn note_other_client(&self) {
+    fn note_other_client(&self) {
         lock(&self.state).other_client = Some(Instant::now());
     }
 
@@ -90,8 +129,9 @@ impl Contention {
     pub(super) fn is_expected(&self) -> bool {
         let state = lock(&self.state);
         // Many clients use a key, but rarely at once, so one conflict only shows an outdated value.
+        // If the key has a line, writing without a ticket would starve those who wait.
         if self.is_key && !state.is_busy {
-            return state.conflicts > 1;
+            return state.conflicts > 1 || is_within(MEMORY, state.last_wait);
         }
         state.conflicts > 0 || is_within(MEMORY, state.other_client)
     }

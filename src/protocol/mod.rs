@@ -102,6 +102,7 @@ mod create;
 mod first_block;
 mod follow;
 pub(crate) mod handle;
+mod kept_turn;
 mod keys;
 pub(crate) mod obstacle;
 mod outage;
@@ -162,7 +163,7 @@ impl Protocol {
         self.raise_outstanding(deadline).await?;
         let mut turn = Turn::new(self, self.store.waiting_list());
         let moved = self.move_row(plan, Purpose::Reserve, &mut turn, deadline).await;
-        turn.leave().await;
+        turn.finish(moved.is_ok()).await;
 
         let moved = moved.map_err(|error| self.explain_contention(error));
         let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
@@ -212,6 +213,11 @@ impl Protocol {
         };
         let mut old = Start::known(known);
 
+        // A client that has just reserved was ready then, so one check at the front suffices.
+        if turn.needs_place() && self.contention.follows_success() {
+            old = Start::known(turn.wait(known, &mut retry).await?);
+        }
+
         loop {
             old = steps.before_write(old, &mut retry).await?;
 
@@ -245,7 +251,7 @@ impl Protocol {
                 match self.attempt(&old.row, new, &steps, turn, &mut retry, &mut pending).await {
                     Ok(Attempt::Ours) => {
                         // The protection may wait for the disks, which must not delay other clients.
-                        turn.leave().await;
+                        turn.leave_or_keep().await;
                         self.protect(&steps, &old.row, new, &mut retry).await
                     }
                     other => other,
@@ -292,7 +298,9 @@ impl Protocol {
             Ok(Swapped::Applied) => {
                 let beside =
                     steps.while_confirming(Row { timestamp: target, ..*old }, retry.deadline);
-                join3(self.confirm_applied(old, target, retry), beside, turn.leave()).await.0
+                join3(self.confirm_applied(old, target, retry), beside, turn.leave_or_keep())
+                    .await
+                    .0
             }
             // 5. Not applied: another client has won the race.
             Ok(Swapped::NotApplied { found }) => {

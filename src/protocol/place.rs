@@ -2,14 +2,16 @@
 //!
 //! The client writes a *ticket* with its time of arrival, and waits until all earlier tickets have
 //! expired. It renews its own while it waits, and ends it after its write. The tickets of clients
-//! that have died expire together, so any number of them causes one short delay.
+//! that have died expire together, so any number of them causes one short delay. A busy client can
+//! stay at the front for several reservations (`kept_turn.rs`).
 
 use std::time::Duration;
 
-use futures_util::future::{join, try_join};
+use futures_util::future::try_join;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Protocol;
+use super::kept_turn::{KeptTurn, MAX_TURN, turn_length};
 use super::retry::halfway_to;
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
@@ -28,7 +30,13 @@ const MAX_TICKETS: u32 = 64;
 /// The lowest estimate of the length of a turn.
 const MIN_PACE: Duration = Duration::from_millis(4);
 /// The highest estimate, so that clients do not sleep through theirs after a stall.
-const MAX_PACE: Duration = Duration::from_millis(40);
+const MAX_PACE: Duration = MAX_TURN;
+/// The longest pause of the client behind a kept turn, which may end early.
+const MAX_NAP: Duration = Duration::from_millis(15);
+/// How long a ticket outlasts a kept turn, so that the client can finish its last write.
+const GRACE: Duration = Duration::from_millis(10);
+/// How long the next client waits for the one at the front, which may have died.
+const MAX_STALL: Duration = Duration::from_millis(800);
 /// How long a reservation may be held up by a request that ends a ticket.
 const END_TIMEOUT: Duration = Duration::from_millis(250);
 
@@ -54,6 +62,14 @@ impl ListClock {
     }
 }
 
+/// The ticket at the front of the line, as a waiting client sees it.
+#[derive(Clone, Copy)]
+struct Front {
+    ticket: Ticket,
+    /// When it was first seen there.
+    since: Instant,
+}
+
 /// One ticket of this client.
 pub(super) struct Place<'a> {
     protocol: &'a Protocol,
@@ -67,6 +83,11 @@ pub(super) struct Place<'a> {
     /// The number of valid tickets ahead, at the latest poll and at most.
     ahead: u32,
     most_ahead: u32,
+    front: Option<Front>,
+    /// When the current reservation reached the front, or began there.
+    began: Instant,
+    /// When this client's turn ends, once it has decided to keep that.
+    until: Option<Instant>,
 }
 
 impl<'a> Place<'a> {
@@ -78,7 +99,43 @@ impl<'a> Place<'a> {
     ) -> Self {
         let ticket = Ticket { arrival: clock.now(), expiry: Duration::ZERO };
         let now = Instant::now();
-        Self { protocol, list, clock, ticket, arrived: now, renew_at: now, ahead: 0, most_ahead: 0 }
+        Self {
+            protocol,
+            list,
+            clock,
+            ticket,
+            arrived: now,
+            renew_at: now,
+            ahead: 0,
+            most_ahead: 0,
+            front: None,
+            began: now,
+            until: None,
+        }
+    }
+
+    /// Continues the turn of the previous reservation, if the client still has that.
+    pub(super) fn resume(protocol: &'a Protocol, list: &'a dyn WaitingList) -> Option<Self> {
+        let KeptTurn { clock, ticket, until } = protocol.contention.turn.take()?;
+        Some(Self { ticket, until: Some(until), ..Self::last(protocol, list, clock) })
+    }
+
+    /// Returns the turn that the client keeps after a write, if another reservation fits into it.
+    /// The ticket then expires with the turn, in case the process exits or waits for the disks.
+    pub(super) async fn keep(&mut self) -> Option<KeptTurn> {
+        let length = turn_length(self.protocol.contention.streak(), self.most_ahead);
+        let until = self.until.unwrap_or(self.began + length);
+        let left = until.saturating_duration_since(Instant::now());
+        if self.ahead > 0 || left <= self.began.elapsed() {
+            return None;
+        }
+
+        if self.until.replace(until).is_none() {
+            self.ticket.expiry = self.clock.now().saturating_add(left + GRACE);
+            let write = self.list.write_ticket(self.protocol.name(), self.ticket, until + LIFETIME);
+            drop(timeout(END_TIMEOUT, write).await);
+        }
+        Some(KeptTurn { clock: self.clock, ticket: self.ticket, until })
     }
 
     /// Returns whether other clients are still waiting for this one.
@@ -90,24 +147,19 @@ impl<'a> Place<'a> {
     pub(super) async fn reach_front(&mut self, deadline: Instant) -> Result<bool, StoreError> {
         // If the list does not respond, time must remain to write without it.
         self.poll(halfway_to(deadline)).await?;
-        self.wait_for(1, deadline).await?;
-        if self.ahead == 1 {
-            // Whatever is done during the previous turn shortens this one.
-            let gate = self.protocol.protection().gate();
-            let preparation = gate.read_ahead(self.protocol, deadline);
-            join(self.wait_for(0, deadline), preparation).await.0?;
-        }
+        self.wait(deadline).await?;
+        self.began = Instant::now();
         Ok(self.ahead == 0)
     }
 
-    /// Polls until at most `ahead` clients are ahead, or too little time is left.
+    /// Polls until nobody is ahead, or too little time is left.
     #[boxed]
-    async fn wait_for(&mut self, ahead: u32, deadline: Instant) -> Result<(), StoreError> {
+    async fn wait(&mut self, deadline: Instant) -> Result<(), StoreError> {
         // Under overload, each client would otherwise get its turn too late to complete it.
         let give_up_at = deadline - deadline.saturating_duration_since(self.arrived) / 20;
 
-        while self.ahead > ahead && Instant::now() < give_up_at {
-            self.protocol.contention.note_other_client();
+        while self.ahead > 0 && Instant::now() < give_up_at {
+            self.protocol.contention.note_wait();
 
             let next_poll = give_up_at.min(self.renew_at).min(Instant::now() + self.pause());
             if self.ahead >= FAR_BACK {
@@ -123,8 +175,14 @@ impl<'a> Place<'a> {
     fn pause(&self) -> Duration {
         let turns_seen = self.most_ahead - self.ahead;
         let pace = (self.arrived.elapsed() / (turns_seen + 1)).clamp(MIN_PACE, MAX_PACE);
-        // The current turn may be almost over, whereas the others have yet to begin.
-        pace / 4 + pace * (self.ahead - 1) * 3 / 4
+
+        // Only the ticket of a kept turn comes close to expiring. Any other turn may be almost over.
+        let left = self.front.map(|front| front.ticket.expiry.saturating_sub(self.clock.now()));
+        let current = match left.filter(|left| *left <= MAX_TURN + GRACE) {
+            Some(left) => left.saturating_sub(GRACE).clamp(MIN_PACE / 2, MAX_NAP),
+            None => pace / 4,
+        };
+        current + pace * (self.ahead - 1) * 3 / 4
     }
 
     /// Writes the ticket if that is due, and counts the clients ahead.
@@ -143,31 +201,48 @@ impl<'a> Place<'a> {
         // An expiry far in the future comes from a wrong clock or a damaged ticket.
         let now = self.clock.now();
         let valid = now..now.saturating_add(2 * LIFETIME);
-        self.ahead = earlier.iter().map(|other| u32::from(valid.contains(&other.expiry))).sum();
+        let (waiting, expired): (Vec<_>, Vec<_>) =
+            earlier.into_iter().partition(|other| valid.contains(&other.expiry));
+        self.ahead = u32::try_from(waiting.len()).unwrap_or(MAX_TICKETS);
         self.most_ahead = self.most_ahead.max(self.ahead);
 
+        let stalled = self.note_front(waiting.last().copied());
+        if stalled.is_some() {
+            self.ahead = 0;
+        }
         if self.ahead == 0 {
             // Cassandra's `now()` does not advance after the node's clock was set back. Every later
             // client would then wait again for the tickets that have expired during this wait.
             let wait = self.ticket.arrival..valid.start;
-            self.end(earlier.into_iter().filter(|other| wait.contains(&other.expiry)).collect())
-                .await;
+            let expired = expired.into_iter().filter(|other| wait.contains(&other.expiry));
+            end_tickets(self.list, name, expired.chain(stalled).collect()).await;
         }
         Ok(())
     }
 
-    /// Lets the next client proceed.
-    pub(super) async fn leave(&self) {
-        self.end(vec![self.ticket]).await;
+    /// Remembers the ticket at the front. Returns it if this client is next, and has waited for it
+    /// for too long.
+    fn note_front(&mut self, ticket: Option<Ticket>) -> Option<Ticket> {
+        self.front = ticket.map(|ticket| {
+            let same = self.front.filter(|front| front.ticket.arrival == ticket.arrival);
+            Front { ticket, since: same.map_or_else(Instant::now, |front| front.since) }
+        });
+        let front = self.front.filter(|_| self.ahead == 1)?;
+        (front.since.elapsed() >= MAX_STALL).then_some(front.ticket)
     }
 
-    /// Ends `tickets`. If a request fails, its ticket expires by itself.
-    #[boxed]
-    async fn end(&self, tickets: Vec<Ticket>) {
-        let writes = tickets.into_iter().map(|ticket| {
-            let ended = Ticket { expiry: Duration::ZERO, ..ticket };
-            self.list.write_ticket(self.protocol.name(), ended, Instant::now() + LIFETIME)
-        });
-        drop(timeout(END_TIMEOUT, join_all(writes)).await);
+    /// Lets the next client proceed.
+    pub(super) async fn leave(&self) {
+        end_tickets(self.list, self.protocol.name(), vec![self.ticket]).await;
     }
+}
+
+/// Ends tickets in the list of the row `name`. If a request fails, its ticket expires by itself.
+#[boxed]
+pub(super) async fn end_tickets(list: &dyn WaitingList, name: &SequenceName, tickets: Vec<Ticket>) {
+    let writes = tickets.into_iter().map(|ticket| {
+        let ended = Ticket { expiry: Duration::ZERO, ..ticket };
+        list.write_ticket(name, ended, Instant::now() + LIFETIME)
+    });
+    drop(timeout(END_TIMEOUT, join_all(writes)).await);
 }

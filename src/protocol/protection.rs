@@ -61,11 +61,6 @@ pub(crate) trait Protection: Pacing {
 
 /// The steps around the writes of one reservation.
 pub(crate) trait Gate: Send + Sync {
-    /// Sends the reads that an attempt can share if it follows at once. Failures are ignored.
-    fn read_ahead<'a>(&'a self, protocol: &'a Protocol, deadline: Instant) -> BoxFuture<'a, ()> {
-        protocol.prefetch_evidence(Urgency::Reservation, deadline)
-    }
-
     /// Returns the row that the write must be conditional on.
     fn before_write<'a>(
         &'a mut self,

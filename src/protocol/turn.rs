@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::kept_turn::KeptTurn;
 use super::place::{ListClock, Place};
 use super::{Protocol, Retry, hinted};
 use crate::error::Error;
@@ -23,6 +24,8 @@ pub(super) struct Turn<'a> {
     /// `None` if there is no list, or it has failed during this call.
     list: Option<&'a dyn WaitingList>,
     place: Option<Place<'a>>,
+    /// The turn that the client keeps for its next reservation, if this one succeeds.
+    kept: Option<KeptTurn>,
     /// The longest random delay. It follows the duration of failed writes, which grows with the
     /// number of clients that wrote at once.
     backoff: Duration,
@@ -31,7 +34,8 @@ pub(super) struct Turn<'a> {
 impl<'a> Turn<'a> {
     pub(super) fn new(protocol: &'a Protocol, list: Option<&'a dyn WaitingList>) -> Self {
         protocol.contention.begin();
-        Self { protocol, list, place: None, backoff: Duration::ZERO }
+        let place = list.and_then(|list| Place::resume(protocol, list));
+        Self { protocol, list, place, kept: None, backoff: Duration::ZERO }
     }
 
     /// Returns whether the client must join the line before it writes.
@@ -83,6 +87,8 @@ impl<'a> Turn<'a> {
 
     /// Returns `false` if other clients were ahead until it was too late to write.
     async fn wait_in_line(&mut self, deadline: Instant) -> Result<bool, StoreError> {
+        self.kept = None;
+
         // After a conflict, the client at the front keeps its turn until its ticket expires.
         let has_turn = self.place.as_ref().is_some_and(Place::is_held);
         let Some(list) = self.list.filter(|_| !has_turn) else { return Ok(true) };
@@ -97,8 +103,28 @@ impl<'a> Turn<'a> {
         Ok(is_at_front)
     }
 
+    /// Gives up the client's place after a write, unless it will probably write again at once.
+    pub(super) async fn leave_or_keep(&mut self) {
+        if let Some(place) = self.place.as_mut().filter(|_| self.kept.is_none()) {
+            self.kept = place.keep().await;
+        }
+        if self.kept.is_none() {
+            self.leave().await;
+        }
+    }
+
+    /// Ends the call.
+    pub(super) async fn finish(mut self, has_succeeded: bool) {
+        let contention = &self.protocol.contention;
+        contention.end(has_succeeded);
+        match self.kept.filter(|_| has_succeeded) {
+            Some(kept) => contention.turn.hold(self.protocol, kept),
+            None => self.leave().await,
+        }
+    }
+
     /// Gives up the client's place, if it has one.
-    pub(super) async fn leave(&mut self) {
+    async fn leave(&mut self) {
         if let Some(place) = self.place.take() {
             place.leave().await;
         }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::join;
 use tokio::time::Instant;
 
 use super::guard::Guard;
@@ -29,13 +28,6 @@ pub(super) struct EraGate<'g> {
 }
 
 impl Gate for EraGate<'_> {
-    fn read_ahead<'a>(&'a self, protocol: &'a Protocol, deadline: Instant) -> BoxFuture<'a, ()> {
-        let evidence = protocol.prefetch_evidence(Urgency::Reservation, deadline);
-        Box::pin(async move {
-            join(evidence, self.guard.await_view(deadline)).await;
-        })
-    }
-
     /// Waits until the sequence has skipped ahead after any crash, and checks its row.
     fn before_write<'a>(
         &'a mut self,

@@ -3,6 +3,7 @@
 //! These stores are faster under contention than a cluster, so they show fairness, but no rate.
 //! `cargo xtask bench fleet` and `lseq bench` measure that.
 
+mod kept_turns;
 mod paxos_v1;
 mod waiting_list;
 
@@ -41,6 +42,8 @@ struct Coordinator {
     paxos: Arc<Mutex<()>>,
     peeks: Arc<AtomicU32>,
     chance: Chance,
+    /// The factor by which its requests are faster than usual.
+    speed: u64,
     /// Holds only the waiting list, so that faults can be injected there alone.
     lists: SimulatedStore,
     list: SimulatedConnection,
@@ -51,11 +54,12 @@ impl Coordinator {
         let (memory, paxos, peeks) = Default::default();
         let chance = Chance::new(seed);
         let lists = SimulatedStore::new(chance.clone());
-        Self { memory, paxos, peeks, chance, list: lists.connect(), lists }
+        Self { memory, paxos, peeks, chance, speed: 1, list: lists.connect(), lists }
     }
 
     async fn delay(&self, mean_ms: u64) {
-        sleep(Duration::from_millis(self.chance.number(mean_ms / 2..=mean_ms * 3 / 2))).await;
+        let delay = self.chance.number(mean_ms / 2..=mean_ms * 3 / 2) / self.speed;
+        sleep(Duration::from_millis(delay)).await;
     }
 
     async fn client(&self, is_strict: bool) -> Sequence {
@@ -194,6 +198,14 @@ async fn open_on_paxos_v1(
     declaration: Declaration,
     first: FirstWrite,
 ) -> Vec<Sequence> {
+    on_paxos_v1(count, declaration, first).await.1
+}
+
+async fn on_paxos_v1(
+    count: usize,
+    declaration: Declaration,
+    first: FirstWrite,
+) -> (Intercepted<PaxosV1>, Vec<Sequence>) {
     let chance = Chance::new(1);
     let databases = Databases::undeclared();
     let watermarks = databases.handle().store().watermarks().unwrap();
@@ -214,7 +226,7 @@ async fn open_on_paxos_v1(
     store.0.set_has_list(first == FirstWrite::InLine);
     let clients = join_all((0..count).map(open)).await;
     store.0.set_has_list(true);
-    clients
+    (store, clients)
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ mod publish;
 mod restore;
 mod watermarks;
 
-use futures_util::future::{join, try_join};
+use futures_util::future::try_join;
 use tokio::time::Instant;
 
 pub(super) use self::known_keys::publish_keys;
@@ -212,7 +212,10 @@ impl Checks<'_> {
             && found.watermark.row.created == row.created
             && let Some(ahead) = hinted(&row, found.watermark.row.timestamp)
         {
-            self.protocol.note_write(ahead.timestamp.node);
+            // After a long pause, that write may be just as old.
+            if !self.protocol.contention.has_paused() {
+                self.protocol.note_write(ahead.timestamp.node);
+            }
             return ahead;
         }
         row
@@ -232,15 +235,5 @@ impl Checks<'_> {
     /// Returns whether the store is now known to have another protection than the attempt obeys.
     pub(crate) fn has_new_declaration(&self) -> bool {
         self.protocol.locations.declaration() != self.declared
-    }
-}
-
-impl Protocol {
-    /// Sends the reads that an attempt can share if it follows at once. That attempt still makes
-    /// all of its checks, and reports any failure.
-    #[boxed]
-    pub(crate) async fn prefetch_evidence(&self, urgency: Urgency, deadline: Instant) {
-        let watermarks = self.locations.read(&self.state.watermarks, urgency, deadline);
-        drop(join(watermarks, self.decisions_for_attempt(deadline)).await);
     }
 }

@@ -32,7 +32,7 @@ async fn time_of_call(client: &Sequence) -> Duration {
 
 #[tokio::test(start_paused = true)]
 async fn any_number_of_dead_clients_causes_one_delay() {
-    for count in [1, 500] {
+    for count in [2, 500] {
         let store = Coordinator::new(1);
         let client = store.client(true).await;
         join_all((0..count).map(|_| add_ticket(&store, None, TICKET_LIFETIME))).await;
@@ -40,6 +40,16 @@ async fn any_number_of_dead_clients_causes_one_delay() {
         let waited = time_of_call(&client).await;
         assert!(TICKET_LIFETIME / 2 < waited && waited < TICKET_LIFETIME * 3 / 2, "{waited:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_has_died_at_the_front_is_passed_within_a_second() {
+    let store = Coordinator::new(1);
+    let client = store.client(true).await;
+    add_ticket(&store, None, TICKET_LIFETIME).await;
+
+    let waited = time_of_call(&client).await;
+    assert!((500..1000).contains(&waited.as_millis()), "{waited:?}");
 }
 
 /// Cassandra's `now()` does not advance after the node's clock was set back, so nothing expires.
@@ -69,11 +79,16 @@ async fn a_ticket_from_the_future_is_ignored() {
 async fn a_line_that_never_moves_fails_no_call() {
     let store = Coordinator::new(1);
     let client = store.client(true).await;
-    add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
+    let renew = async || {
+        for arrival in [0, 1].map(Duration::from_nanos) {
+            add_ticket(&store, Some(arrival), TICKET_LIFETIME).await;
+        }
+    };
+    renew().await;
     let stay_at_front = async {
         for _ in 0..12 {
             sleep(TICKET_LIFETIME / 2).await;
-            add_ticket(&store, Some(Duration::ZERO), TICKET_LIFETIME).await;
+            renew().await;
         }
     };
     let ((), waited) = join(stay_at_front, time_of_call(&client)).await;
