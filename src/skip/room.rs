@@ -126,6 +126,10 @@ impl SkipAhead {
             return Err(NotOnDisk);
         }
 
-        guard.await_within(MARGIN_IDS - needed.0, era, name, &row, on_wait).await
+        let on_wait = || {
+            guard.begin_wait(name);
+            on_wait();
+        };
+        guard.await_within(MARGIN_IDS - needed.0, era, name, &row, &on_wait).await
     }
 }

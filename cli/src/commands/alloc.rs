@@ -24,6 +24,8 @@ use crate::target::{Target, TargetArgs};
 /// The default for `--block`.
 const DEFAULT_BLOCK: u64 = 1_000_000;
 /// The default in a store that skips ahead, where a million IDs at once would delay other clients.
+/// A larger count than [`DEFAULT_BLOCK`] is reserved at once there, because every further million
+/// would cost another wait for the disks.
 const DEFAULT_BLOCK_WITHIN_MARGIN: u64 = 400_000;
 /// How long a large range waits behind those of other jobs before it delays all clients instead.
 const ROOM_WAIT: Duration = Duration::from_secs(120);
@@ -55,7 +57,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = super::count, allow_negative_numbers = true)]
     count: u64,
-    /// Number of IDs per reservation [default: all, up to a million, or 400,000 with skip-ahead]
+    /// Number of IDs per reservation [default: a million; with skip-ahead, 400,000, or all IDs if
+    /// they exceed a million]
     #[arg(long, value_name = "N", conflicts_with = "range")]
     #[arg(value_parser = block, allow_negative_numbers = true)]
     block: Option<u64>,
@@ -229,6 +232,7 @@ impl Job<'_> {
         let mut out = IdWriter::new(status_line::Stdout, context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);
         let block = self.args.block.unwrap_or(match self.connection.store.declaration() {
+            Declaration::Skip { .. } if wanted > DEFAULT_BLOCK => wanted,
             Declaration::Skip { .. } => DEFAULT_BLOCK_WITHIN_MARGIN,
             _ => DEFAULT_BLOCK,
         });
