@@ -37,3 +37,6 @@ GRANT MODIFY ON leases TO lseq_client;
 -- How long the nodes keep writes in memory. Without this grant, clients rely on what `lseq init` has
 -- recorded. Cassandra 3.11 and ScyllaDB have no such table, so ignore the error there.
 GRANT SELECT ON system_views.settings TO lseq_client;
+
+-- A role that scans the application's columns (`lseq recover`, `lseq doctor --scan`, or a creation
+-- with `[columns]`) also needs SELECT on each of their tables.

@@ -27,9 +27,10 @@ pub use crate::values::{ColumnType, NarrowColumn};
 /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
 pub mod admin {
     pub use crate::catalog::admission::{await_skip, await_skip_of};
-    pub use crate::catalog::change::{Widening, WideningReport, alter_all};
+    pub use crate::catalog::batch::{Batch, Outcomes};
+    pub use crate::catalog::change::{Widening, alter_all};
     pub use crate::catalog::columns::with_configured_names;
-    pub use crate::catalog::creation::{Created, Creation, CreationReport};
+    pub use crate::catalog::creation::{Created, Creation};
     pub use crate::catalog::disk::disk_wait;
     pub use crate::catalog::in_service::{InService, list_in_service};
     pub use crate::catalog::inventory::{
@@ -46,7 +47,7 @@ pub mod admin {
     pub use crate::claim::reconcile::{Reconciled, reconcile, unrecorded};
     pub use crate::client::background::recover_if_declared;
     pub use crate::recovery::change::{Former, change_protection, check_change};
-    pub use crate::recovery::keys::compare_keys;
+    pub use crate::recovery::keys::{compare_all_keys, compare_keys};
     #[cfg(feature = "cassandra")]
     pub use crate::schema::check_new_store;
 }

@@ -1,4 +1,5 @@
-//! Shows the time left while a command waits for the cluster's disks.
+//! Shows the time left while a command waits for the cluster's disks, and how far it has got with
+//! many sequences.
 
 use std::fmt;
 use std::sync::Mutex;
@@ -18,6 +19,8 @@ use crate::progress::Progress;
 const SECONDS: &str = "wait_seconds";
 /// The field that marks a wait which also holds up other clients.
 const DELAYS_OTHERS: &str = "delays_others";
+/// The target of the events with which the library reports its work on many sequences.
+const PROGRESS: &str = "lamport_seq::progress";
 const TICK: Duration = Duration::from_millis(100);
 
 /// The thread that draws the countdown, which stops when the sender is dropped.
@@ -84,12 +87,17 @@ pub(crate) fn clear() {
 
 impl<S: Subscriber> Layer<S> for Countdown {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
-        if event.metadata().fields().field(SECONDS).is_none() {
+        let is_progress = event.metadata().target() == PROGRESS;
+        if !is_progress && event.metadata().fields().field(SECONDS).is_none() {
             return true;
         }
         let mut wait = Wait::default();
         event.record(&mut wait);
-        self.show(wait);
+        if is_progress {
+            self.printer.note(&wait.message);
+        } else {
+            self.show(wait);
+        }
         false
     }
 }

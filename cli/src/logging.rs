@@ -139,7 +139,10 @@ impl Visit for QuotingVisitor<'_> {
 pub(crate) fn directives(verbose: u8) -> &'static str {
     match verbose {
         // Other logs would only repeat the command's own error message.
-        0 => "lamport_seq::watermarks=warn,lamport_seq::compatibility=warn,lamport_seq::tls=warn",
+        0 => {
+            "lamport_seq::watermarks=warn,lamport_seq::compatibility=warn,lamport_seq::tls=warn,\
+             lamport_seq::progress=info"
+        }
         1 => "lamport_seq=info,warn",
         2 => "lamport_seq=debug,info",
         _ => "trace",

@@ -101,6 +101,7 @@ impl Admission {
     /// S36: waits until the changes since [`enter`] would survive a crash. The clients of `names`
     /// then need not wait again (S33).
     pub(crate) async fn leave(&self, names: Vec<SequenceName>) -> Result<(), Error> {
+        self.catalog.slot.release();
         let protection = self.catalog.store.protection();
         match self.watch.as_ref().filter(|_| !protection.max_wait().is_zero()) {
             Some(watch) => {
@@ -116,6 +117,7 @@ impl Admission {
     /// Does what [`DiskWatch::cover`] does, and returns `None` if the writes are not watched.
     pub(super) async fn cover(&self, name: &SequenceName) -> Result<Option<Row>, Error> {
         let Some(watch) = &self.watch else { return Ok(None) };
+        self.catalog.slot.release();
         watch.cover(name).await.map(Some)
     }
 

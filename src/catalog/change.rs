@@ -5,6 +5,7 @@
 //! *evidence*, its watermarks and journal entries. `catalog/mod.rs` defines the other terms.
 
 use super::admission::Admission;
+use super::batch::{Batch, Outcomes};
 use super::columns::{self, NewSequence};
 use super::{
     Advance, Advanced, Catalog, MOVED, MOVING, Operation, admission, blocked, clones, dropping,
@@ -178,18 +179,12 @@ pub struct Widening {
     pub max_value: Option<i64>,
 }
 
-/// The result of [`alter_all`].
-#[derive(Debug, Default)]
-pub struct WideningReport {
-    /// The new definitions, in the order of the request.
-    pub done: Vec<Definition>,
-    /// Why the next sequence failed, if one did. Those after it were not attempted.
-    pub failure: Option<Error>,
-}
-
 pub(super) async fn alter(catalog: &Catalog, widening: &Widening) -> Result<Definition, Error> {
-    // A report always includes the first sequence.
-    Ok(alter_all(catalog, std::slice::from_ref(widening)).await?.done[0])
+    clones::check_original(catalog).await?;
+    let admission = admission::enter_if_declared(catalog).await?;
+    let definition = widen(catalog, widening).await?;
+    admission.leave(Vec::new()).await?;
+    Ok(definition)
 }
 
 /// Widens several sequences, which share one wait for the disks.
@@ -197,32 +192,39 @@ pub(super) async fn alter(catalog: &Catalog, widening: &Widening) -> Result<Defi
 /// If one of them cannot have the new bounds, nothing is changed. Only a failure of the store or a
 /// concurrent change can leave the request half done.
 #[boxed]
-pub async fn alter_all(catalog: &Catalog, widenings: &[Widening]) -> Result<WideningReport, Error> {
+pub async fn alter_all(
+    catalog: &Catalog,
+    widenings: &[Widening],
+) -> Result<Outcomes<Definition>, Error> {
     clones::check_original(catalog).await?;
     let admission = admission::enter_if_declared(catalog).await?;
 
-    // The first sequence is checked by its write, before which nothing has changed.
-    for Widening { name, min_value, max_value } in widenings.iter().skip(1) {
-        let operation = catalog.operation(name).await?;
-        operation.widened(operation.existing().await?.definition(), *min_value, *max_value)?;
+    // A single sequence is checked by its write, before which nothing has changed.
+    let batch = Batch::new(catalog);
+    if widenings.len() > 1 {
+        let checked = batch.try_run(widenings, |catalog, widening| async move {
+            let operation = catalog.operation(&widening.name).await?;
+            let found = operation.existing().await?.definition();
+            operation.widened(found, widening.min_value, widening.max_value)
+        });
+        checked.await?;
     }
 
-    let mut report = WideningReport::default();
-    for &Widening { ref name, min_value, max_value } in widenings {
-        let alter = |operation: Operation| async move {
-            operation.protocol.repair(operation.deadline).await?;
-            operation.alter(min_value, max_value).await
-        };
-        match catalog.run(name, alter).await {
-            Ok(definition) => report.done.push(definition),
-            Err(error) if report.done.is_empty() => return Err(error),
-            Err(error) => {
-                report.failure = Some(error);
-                break;
-            }
-        }
+    let widened = batch
+        .run_until_failure(widenings, |catalog, it| async move { widen(&catalog, it).await })
+        .await;
+    if widened.results.iter().flatten().any(Result::is_ok) {
+        admission.leave(Vec::new()).await?;
     }
+    Ok(widened)
+}
 
-    admission.leave(Vec::new()).await?;
-    Ok(report)
+#[boxed]
+async fn widen(catalog: &Catalog, widening: &Widening) -> Result<Definition, Error> {
+    let Widening { ref name, min_value, max_value } = *widening;
+    let alter = |operation: Operation| async move {
+        operation.protocol.repair(operation.deadline).await?;
+        operation.alter(min_value, max_value).await
+    };
+    catalog.run(name, alter).await
 }

@@ -1,11 +1,11 @@
 //! Creates one or several sequences, and waits for the disks if the store skips ahead.
 
+use super::batch::{Batch, Outcomes};
 use super::columns::{self, NewSequence};
 use super::{Catalog, Operation, SequenceInfo, admission, per_key};
 use crate::error::Error;
 use crate::protocol::Retry;
 use crate::runtime::boxed;
-use crate::runtime::concurrent::try_join_all;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
 
@@ -31,13 +31,11 @@ pub struct Created {
     pub is_new: bool,
 }
 
-/// The result of [`Creation::create_all`].
-#[derive(Debug, Default)]
-pub struct CreationReport {
-    /// The sequences that are ready for use, in the order of the request.
-    pub done: Vec<Created>,
-    /// Why the next sequence failed, if one did. Those after it were not attempted.
-    pub failure: Option<Error>,
+/// What is left to do for a name that can be used.
+enum Checked {
+    /// The sequence must be created with this definition.
+    New(Definition),
+    Existing(Created),
 }
 
 impl Created {
@@ -54,9 +52,7 @@ impl Creation {
         name: SequenceName,
     ) -> Result<Created, Error> {
         let definition = self.check_columns(catalog, &name).await?;
-        let created = self.write(catalog, &name, definition).await?;
-        self.await_disk(catalog, &name).await?;
-        Ok(created)
+        self.write_and_wait(catalog, &name, definition).await
     }
 
     /// Creates sequences with distinct names, which share one wait for the disks.
@@ -68,33 +64,26 @@ impl Creation {
         self,
         catalog: &Catalog,
         names: &[SequenceName],
-    ) -> Result<CreationReport, Error> {
-        // The first name is checked by its write, before which nothing has changed.
-        for name in names.iter().skip(1) {
-            self.check(catalog, name).await?;
-        }
-        let mut checked = Vec::new();
-        for name in names {
-            checked.push((name, self.check_columns(catalog, name).await?));
-        }
+    ) -> Result<Outcomes<Created>, Error> {
+        let batch = Batch::new(catalog);
+        let checked = batch.try_run(names, |catalog, name| async move {
+            // A single name is checked by its write, before which nothing has changed.
+            let found = if names.len() > 1 { self.check(&catalog, name).await? } else { None };
+            Ok(match found {
+                Some(existing) => Checked::Existing(existing),
+                None => Checked::New(self.check_columns(&catalog, name).await?),
+            })
+        });
 
-        // An interrupted write can leave a sequence without its row, so only one runs at a time.
-        let mut report = CreationReport::default();
-        for (name, definition) in checked {
-            match self.write(catalog, name, definition).await {
-                Ok(created) => report.done.push(created),
-                Err(error) if report.done.is_empty() => return Err(error),
-                Err(error) => {
-                    report.failure = Some(error);
-                    break;
-                }
+        let checked = names.iter().zip(checked.await?);
+        let created = batch.run_until_failure(checked, |catalog, (name, checked)| async move {
+            match checked {
+                Checked::New(definition) => self.write_and_wait(&catalog, name, definition).await,
+                // The command that has created it may have been interrupted while it waited.
+                Checked::Existing(found) => self.await_disk(&catalog, name).await.map(|()| found),
             }
-        }
-
-        let waits: Vec<_> =
-            report.done.iter().map(|created| self.await_disk(catalog, &created.name)).collect();
-        try_join_all(waits).await?;
-        Ok(report)
+        });
+        Ok(created.await)
     }
 
     /// Like [`create_all`](Self::create_all), but passes the error of each name to `on_error`, and
@@ -115,22 +104,23 @@ impl Creation {
             _ => on_error(error),
         };
 
-        let mut checked = Vec::new();
-        for name in names {
-            match self.check_columns(catalog, name).await {
-                Ok(definition) => checked.push((name, definition)),
-                Err(error) => report(name, error)?,
+        let batch = Batch::new(catalog);
+        let report = &report;
+        let checked = batch.try_run(names, |catalog, name| async move {
+            match self.check_columns(&catalog, name).await {
+                Ok(definition) => Ok(Some((name.clone(), definition))),
+                Err(error) => report(name, error).map(|()| None),
             }
-        }
+        });
+        let checked = checked.await?.into_iter().flatten();
 
-        let mut waits = Vec::new();
-        for (name, definition) in checked {
-            match self.write(catalog, name, definition).await {
-                Ok(_) => waits.push(self.await_disk(catalog, name)),
-                Err(error) => report(name, error)?,
+        let created = batch.try_run(checked, |catalog, (name, definition)| async move {
+            match self.write(&catalog, &name, definition).await {
+                Ok(_) => self.await_disk(&catalog, &name).await,
+                Err(error) => report(&name, error),
             }
-        }
-        try_join_all(waits).await.map(drop)
+        });
+        created.await.map(drop)
     }
 
     /// Fails if the sequence is new, and could repeat an ID in the application's tables. Otherwise
@@ -170,12 +160,14 @@ impl Creation {
         }
     }
 
-    /// Fails if [`write`](Self::write) would refuse the name. Creates nothing.
-    async fn check(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    /// Fails if [`write`](Self::write) would refuse the name, and returns the sequence if it exists.
+    /// Creates nothing.
+    #[boxed]
+    async fn check(self, catalog: &Catalog, name: &SequenceName) -> Result<Option<Created>, Error> {
         admission::await_replicas(catalog, name).await?;
         match catalog.get(name).await {
             // For a sequence that exists, a write only compares it with the request.
-            Ok(_) => return self.write(catalog, name, self.definition).await.map(drop),
+            Ok(_) => return self.write(catalog, name, self.definition).await.map(Some),
             Err(Error::NotFound { .. }) => name.check_new()?,
             Err(error) => return Err(error),
         }
@@ -183,11 +175,23 @@ impl Creation {
         if self.is_per_key {
             per_key::check_name(name)?;
             per_key::check_keys_are_allowed(catalog, name).await?;
-            per_key::check_prefix_is_free(catalog, name).await
+            per_key::check_prefix_is_free(catalog, name).await?;
         } else {
             let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
-            protocol.check_not_key(&mut Retry::until(deadline)).await
+            protocol.check_not_key(&mut Retry::until(deadline)).await?;
         }
+        Ok(None)
+    }
+
+    async fn write_and_wait(
+        self,
+        catalog: &Catalog,
+        name: &SequenceName,
+        definition: Definition,
+    ) -> Result<Created, Error> {
+        let created = self.write(catalog, name, definition).await?;
+        self.await_disk(catalog, name).await?;
+        Ok(created)
     }
 
     /// Creates the sequence with `definition`, or compares an existing one with the request.

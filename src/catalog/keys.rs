@@ -1,8 +1,9 @@
 //! Administration of individual keys: inspect, advance and list.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::inventory::PAGE_SIZE;
+use super::inventory::{self, PAGE_SIZE};
 use super::operation::Operation;
 use super::per_key::check_name;
 use super::{Advance, Advanced, CONCURRENT_READS, Catalog, CorruptSequence, SequenceInfo};
@@ -10,6 +11,7 @@ use crate::error::Error;
 use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, boxed, deadline};
+use crate::store::pages::Pages;
 use crate::store::{Listed, Row};
 use crate::values::{Definition, Key, SequenceName};
 
@@ -38,7 +40,7 @@ pub struct KeyCatalog {
 type ListedKey = (Key, Result<SequenceInfo, CorruptSequence>);
 
 /// A key and its row, or the reason why the row is invalid.
-type KeyRow = (Key, Result<Row, String>);
+pub(crate) type KeyRow = (Key, Result<Row, String>);
 
 /// A listing of a sequence's keys in the store's order. Created by [`KeyCatalog::scan`].
 #[derive(Debug)]
@@ -230,21 +232,46 @@ impl KeyScan {
     ///
     /// [`Error::Unavailable`] or [`Error::Refused`]. Calling again retries the same page.
     pub async fn next_page(&mut self) -> Result<Option<Vec<ListedKey>>, Error> {
-        let mut next = Self { keys: self.keys.clone(), after: self.after.clone() };
-        let Some(rows) = next.next_rows().await? else { return Ok(None) };
-        let compared = rows.into_iter().map(|row| next.keys.compare_listed(row));
+        let Self { keys, after } = &*self;
+        let read = |until| keys.catalog.store.store().list(after.as_ref(), PAGE_SIZE, until);
+        let listed = keys.catalog.retry(&read).await?;
+        let Some(last) = listed.last().map(|last| last.name.clone()) else { return Ok(None) };
+
+        let rows = listed.into_iter().filter_map(|listed| keys.listed_key(listed));
+        let compared: Vec<_> = rows.map(|row| keys.compare_listed(row)).collect();
         let page = try_join_limited(CONCURRENT_READS, compared).await?;
-        self.after = next.after;
+        self.after = Some(last);
         Ok(Some(page))
     }
+}
 
-    /// Like [`next_page`](Self::next_page), for callers that compare the rows themselves.
-    pub(crate) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
-        let catalog = &self.keys.catalog;
-        let read = |until| catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, until);
-        let page = catalog.retry(&read).await?;
-        let Some(last) = page.last() else { return Ok(None) };
-        self.after = Some(last.name.clone());
-        Ok(Some(page.into_iter().filter_map(|listed| self.keys.listed_key(listed)).collect()))
+/// A listing of the keys of several sequences in one store, which reads each row only once.
+pub(crate) struct SharedScan<'a> {
+    /// The sequences by name, each with its position among those that the caller has given.
+    sequences: BTreeMap<&'a str, (usize, &'a KeyCatalog)>,
+    pages: Option<Pages<'a, Listed, Error>>,
+}
+
+impl<'a> SharedScan<'a> {
+    pub(crate) fn new(keys: &[&'a KeyCatalog]) -> Self {
+        let numbered = keys.iter().enumerate();
+        Self {
+            sequences: numbered.map(|(index, it)| (it.name().as_str(), (index, *it))).collect(),
+            pages: keys.first().map(|keys| inventory::rows_with_keys(&keys.catalog)),
+        }
+    }
+
+    /// Returns more keys with the positions of their sequences, or `None` at the end. The rows are
+    /// not compared with their watermarks.
+    pub(crate) async fn next_rows(&mut self) -> Result<Option<Vec<(usize, KeyRow)>>, Error> {
+        let Some(pages) = &mut self.pages else { return Ok(None) };
+        let Some(page) = pages.next().await? else { return Ok(None) };
+
+        let assign = |listed: Listed| {
+            let (parent, _) = Key::split(listed.name.as_str())?;
+            let (index, keys) = *self.sequences.get(parent)?;
+            Some((index, keys.listed_key(listed)?))
+        };
+        Ok(Some(page.into_iter().filter_map(assign).collect()))
     }
 }

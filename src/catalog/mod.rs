@@ -13,6 +13,7 @@
 //! - A *notice* asks *followers*, the running clients that watch for changes, to check a sequence.
 
 pub(crate) mod admission;
+pub(crate) mod batch;
 pub(crate) mod change;
 pub(crate) mod clones;
 pub(crate) mod columns;
@@ -37,11 +38,13 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+pub(crate) use self::batch::Batch;
+use self::batch::Slot;
 use self::creation::Creation;
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
-pub(crate) use self::keys::KeyAccess;
+pub(crate) use self::keys::{KeyAccess, SharedScan};
 pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;
@@ -88,6 +91,7 @@ pub struct Catalog {
     pub(crate) notice_error: Arc<OnceLock<Error>>,
     /// The tag of an automatic recovery, which notifies followers only when it is done.
     pub(crate) automatic: Option<Tag>,
+    pub(crate) slot: Slot,
 }
 
 impl Catalog {
@@ -101,6 +105,7 @@ impl Catalog {
             entropy,
             notice_error: Arc::default(),
             automatic: None,
+            slot: Slot::default(),
         }
     }
 

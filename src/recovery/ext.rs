@@ -137,6 +137,9 @@ impl CatalogExt for Catalog {
         let options = options.clone().per_key(true);
         let catalog = self.on_fresh_handle();
         let plan = catalog.plan_recovery(name, &options).await?;
-        KeyRecovery::new(catalog, plan, &options, values, &mut on_progress).await
+        let mut keys = KeyRecovery::new(catalog, plan, &options, values, &mut on_progress).await?;
+        KeyRecovery::compare(vec![&mut keys], &mut on_progress).await?;
+        keys.revise(&options, &mut on_progress).await?;
+        Ok(keys)
     }
 }

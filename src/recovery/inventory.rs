@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use super::source::Unreadable;
-use crate::catalog::{Catalog, inventory};
+use crate::catalog::{Batch, Catalog, inventory};
 use crate::error::Error;
 use crate::protocol::handle::StoreHandleExt as _;
 use crate::store::Listed;
@@ -30,37 +30,41 @@ pub(super) async fn read(catalog: &Catalog) -> Result<Inventory, Error> {
     let mut inventory = Inventory { names, unreadable, ..Inventory::default() };
     inventory.names.extend(inventory::created_names(catalog).await?);
 
-    let mut pages = inventory::rows(catalog);
-    while let Some(page) = pages.next().await? {
-        for Listed { name, row } in page {
-            let row = row.ok();
-            // An unreachable location would cost one timeout per sequence.
-            let is_reachable =
-                !inventory.unreadable.iter().any(|source| source.error.is_transient());
-            if row.is_some_and(|row| row.created.is_some()) && is_reachable {
-                let report = catalog.store.read_watermarks(&name, catalog.timeout).await?;
-                let own = report.applicable(row.as_ref());
-                inventory.instances.extend(own.map(|found| found.watermark.instance));
-            }
-            inventory.names.insert(name);
-        }
+    let rows = inventory::rows(catalog).all().await?;
+    inventory.names.extend(rows.iter().map(|listed| listed.name.clone()));
+
+    // An unreachable location would cost one timeout per sequence.
+    if !inventory.unreadable.iter().any(|source| source.error.is_transient()) {
+        let instances = Batch::new(catalog).try_run(rows, read_instances).await?;
+        inventory.instances.extend(instances.into_iter().flatten());
     }
 
     remove_keys(catalog, &mut inventory.names).await?;
     Ok(inventory)
 }
 
+/// Returns the store instances that the watermarks of a listed sequence name.
+async fn read_instances(catalog: Catalog, listed: Listed) -> Result<Vec<Uuid>, Error> {
+    let Some(row) = listed.row.ok().filter(|row| row.created.is_some()) else {
+        return Ok(Vec::new());
+    };
+    let report = catalog.store.read_watermarks(&listed.name, catalog.timeout).await?;
+    Ok(report.applicable(Some(&row)).map(|found| found.watermark.instance).collect())
+}
+
 /// Removes the names that are keys. A creator that lost a race with a key's first use
 /// leaves a creation record under the key's name.
 async fn remove_keys(catalog: &Catalog, names: &mut BTreeSet<SequenceName>) -> Result<(), Error> {
-    for name in names.clone().iter().filter(|name| Key::split(name.as_str()).is_some()) {
-        match catalog.read_row(name).await {
-            Err(Error::IsKey { .. }) => {
-                names.remove(name);
-            }
-            Err(error) if error.is_retryable() => return Err(error),
-            _ => {}
+    let with_colon = names.iter().filter(|name| Key::split(name.as_str()).is_some()).cloned();
+    let keys = Batch::new(catalog).try_run(with_colon, |catalog, name| async move {
+        match catalog.read_row(&name).await {
+            Err(Error::IsKey { .. }) => Ok(Some(name)),
+            Err(error) if error.is_retryable() => Err(error),
+            _ => Ok(None),
         }
+    });
+    for key in keys.await?.iter().flatten() {
+        names.remove(key);
     }
     Ok(())
 }

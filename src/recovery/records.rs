@@ -14,7 +14,8 @@ use crate::store::{
 };
 use crate::values::{Definition, SequenceName};
 
-const CONCURRENT_DAYS: usize = 32;
+/// A recovery searches the records of many sequences at once, too.
+const CONCURRENT_DAYS: usize = 8;
 const FIRST_PAGE_SIZE: u32 = 8;
 
 /// A search of one sequence's records.

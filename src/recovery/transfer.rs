@@ -17,13 +17,14 @@
 
 use uuid::Uuid;
 
-use super::keys::read_key_watermarks;
+use super::keys::{Progress, read_key_watermarks};
 use super::move_lock::{self, Lock};
 use super::run::Servers;
 use super::{Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped};
 use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
-    Advance, Catalog, Operation, admission, blocked, changed, clones, dropping, inventory, moves,
+    Advance, Batch, Catalog, Operation, admission, blocked, changed, clones, dropping, inventory,
+    moves,
 };
 use crate::claim::reconcile::reconcile;
 use crate::error::Error;
@@ -125,14 +126,9 @@ impl<I: Input> Transfer<I> {
         self.depart_all(&mut sequences, tag).await?;
         in_source.leave(Vec::new()).await?;
 
-        // Ordinary sequences come first, so that they do not wait for the keys.
-        sequences.sort_by_key(|sequence| sequence.row.is_per_key());
-        for sequence in &mut sequences {
-            self.arrive(target, sequence, tag).await?;
-        }
+        self.arrive_all(target, &mut sequences, tag).await?;
         in_target.leave(sequences.iter().map(|sequence| sequence.name.clone()).collect()).await?;
 
-        sequences.sort_by(|a, b| a.name.cmp(&b.name));
         self.sequences = sequences;
         self.check_none_created().await
     }
@@ -196,14 +192,14 @@ impl<I: Input> Transfer<I> {
         clones::record_original(target).await?;
         let source = moves::store_tag(&self.source).await?;
 
-        for sequence in self.pending() {
+        let copies = Batch::new(target).try_run(self.pending(), |target, sequence| async move {
             target.open_entry(Kind::Move, &sequence.name, tag).await?;
             // A watermark does not show that its row is dropped, so a repair needs this entry.
             target.open_entry(Kind::Arrival, &sequence.name, source).await?;
             let copy = Row { created: Some(sequence.creation), ..sequence.row };
-            dropped::write(target, &sequence.name, copy).await?;
-        }
-        Ok(())
+            dropped::write(&target, &sequence.name, copy).await
+        });
+        copies.await.map(drop)
     }
 
     /// Locks the source for this target, or withdraws from the target if another move has the lock.
@@ -215,9 +211,10 @@ impl<I: Input> Transfer<I> {
         }
 
         // The copies stay dropped, like those of any sequence that another store has taken.
-        for sequence in &pending {
-            target.close_entry(Kind::Move, &sequence.name, tag).await?;
-        }
+        let withdrawn = Batch::new(target).try_run(&pending, |target, sequence| async move {
+            target.close_entry(Kind::Move, &sequence.name, tag).await
+        });
+        withdrawn.await?;
         let reason = "it is being moved to another store; nothing was moved to this target, \
             which has only dropped copies and can be deleted";
         Err(blocked(&first.name, reason))
@@ -225,13 +222,16 @@ impl<I: Input> Transfer<I> {
 
     /// Drops the sequences in the source, which makes their values final, and forbids new ones.
     async fn depart_all(&self, sequences: &mut [Transferred], tag: Uuid) -> Result<(), Error> {
-        for sequence in sequences {
-            if sequence.is_live {
-                sequence.is_live = self.depart(sequence, tag).await? == DroppedBy::Move;
-            } else if !sequence.is_done && sequence.kept_by.is_none() {
-                self.depart_dropped(&sequence.name, tag).await?;
-            }
-        }
+        let departures =
+            Batch::new(&self.source).try_run(sequences, |source, sequence| async move {
+                if sequence.is_live {
+                    sequence.is_live = depart(&source, sequence, tag).await? == DroppedBy::Move;
+                } else if !sequence.is_done && sequence.kept_by.is_none() {
+                    depart_dropped(&source, &sequence.name, tag).await?;
+                }
+                Ok(())
+            });
+        departures.await?;
 
         if !self.pending().is_empty() {
             moves::set_replaced(&self.source, Some(tag)).await?;
@@ -239,24 +239,47 @@ impl<I: Input> Transfer<I> {
         Ok(())
     }
 
-    /// Completes a sequence in the target, and closes the entries of its move in both stores.
-    async fn arrive(
-        &mut self,
+    /// Completes the sequences in the target. Ordinary ones come first, so that they do not wait
+    /// for the keys.
+    async fn arrive_all(
+        &self,
         target: &Catalog,
-        sequence: &mut Transferred,
+        sequences: &mut [Transferred],
         tag: Uuid,
     ) -> Result<(), Error> {
-        let name = &sequence.name.clone();
-        if !sequence.is_done {
-            self.copy(target, sequence).await?;
-        } else if moves::is_moving(target, name, tag).await? {
-            // A second run of the same move has reopened the entries.
-            target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
-            target.close_entry(Kind::Move, name, Uuid::nil()).await?;
-        }
+        let source = &self.source;
+        let (mut per_key, others): (Vec<_>, Vec<_>) =
+            sequences.iter_mut().partition(|it| it.row.is_per_key() && !it.is_done);
 
-        if moves::is_moving(&self.source, name, tag).await? {
-            self.source.close_entry(Kind::Move, name, tag).await?;
+        let arrivals = Batch::new(target).try_run(others, |target, sequence| async move {
+            if !sequence.is_done {
+                let (row, _) = copy_row(source, &target, sequence).await?;
+                put_in_service(&target, sequence, row).await?;
+            }
+            close_move(source, &target, sequence, tag).await
+        });
+        arrivals.await?;
+
+        let copies = Batch::new(target).try_run(&mut per_key, |target, sequence| async move {
+            copy_row(source, &target, sequence).await
+        });
+        let (rows, values): (Vec<_>, Vec<_>) = copies.await?.into_iter().unzip();
+        let mut values = Vec::from_iter(values.into_iter().flatten());
+        let copied: Vec<_> = per_key.iter().map(|sequence| &**sequence).collect();
+        read_keys(source, &copied, &mut values, &mut self.recovery.input().progress()).await?;
+
+        for ((sequence, row), mut values) in per_key.into_iter().zip(rows).zip(values) {
+            let keys = target.keys_unchecked(&sequence.name, row.definition()).await?;
+            // The values come from the source itself, so no jump needs confirmation.
+            let advance = KeyAdvance::default().max_jump(u64::MAX);
+            let report = values.advance(&keys, advance, self.recovery.input().progress()).await?;
+            if let Some(problem) = report.errors.first() {
+                return Err(blocked(&sequence.name, problem));
+            }
+            sequence.keys = report.total;
+
+            put_in_service(target, sequence, row).await?;
+            close_move(source, target, sequence, tag).await?;
         }
         Ok(())
     }
@@ -318,21 +341,29 @@ impl<I: Input> Transfer<I> {
         };
         self.recovery.check_healthy(is_exempt)?;
 
-        for (index, sequence) in self.sequences.clone().iter().enumerate() {
-            let mut values = None;
-            if sequence.row.is_per_key() {
-                let known_keys = None;
-                let keys = self.read_keys(sequence, known_keys).await?;
-                self.sequences[index].keys = keys.total();
-                values = Some(keys);
-            }
+        let (per_key, ordinary): (Vec<_>, Vec<_>) =
+            self.sequences.iter().partition(|sequence| sequence.row.is_per_key());
+        let values = per_key.iter().map(|sequence| KeyValues::new(sequence.row.definition()));
+        let mut values = values.collect::<Result<Vec<_>, _>>()?;
+        read_keys(&self.source, &per_key, &mut values, &mut self.recovery.input().progress())
+            .await?;
+        let totals: Vec<_> = values.iter().map(KeyValues::total).collect();
 
-            // A recovery may have advanced the source since an earlier run moved this sequence.
-            if sequence.is_done
-                && let Some(target) = target
-            {
-                check_caught_up(target, sequence, values).await?;
-            }
+        // A recovery may have advanced the source since an earlier run moved a sequence.
+        if let Some(target) = target {
+            let with_keys = per_key.into_iter().zip(values.into_iter().map(Some));
+            let all = ordinary.into_iter().map(|sequence| (sequence, None)).chain(with_keys);
+            let done = all.filter(|(sequence, _)| sequence.is_done);
+            let checked =
+                Batch::new(target).try_run(done, |target, (sequence, values)| async move {
+                    check_caught_up(&target, sequence, values).await
+                });
+            checked.await?;
+        }
+
+        let per_key = self.sequences.iter_mut().filter(|sequence| sequence.row.is_per_key());
+        for (sequence, total) in per_key.zip(totals) {
+            sequence.keys = total;
         }
         Ok(())
     }
@@ -349,6 +380,7 @@ impl<I: Input> Transfer<I> {
             moves::replacement(&self.source).await?.is_some_and(|other| Some(other) != tag);
 
         self.sequences.clear();
+        let mut found = Vec::new();
         for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
             // Only a sequence with both its row and its creation record can be moved. The caller
             // checks for lost writes afterward.
@@ -378,13 +410,20 @@ impl<I: Input> Transfer<I> {
                 Some(entry) => sequence.kept_by = Some(entry.tag),
             }
 
-            if let Some(target) = target {
-                // The entry of a move to another store says nothing about this target.
-                let moved = if sequence.kept_by.is_none() { evidence.moved } else { None };
-                sequence.is_done = is_done(target, &sequence, moved).await?;
-            }
-            self.sequences.push(sequence);
+            // The entry of a move to another store says nothing about this target.
+            let moved = if sequence.kept_by.is_none() { evidence.moved } else { None };
+            found.push((sequence, moved));
         }
+
+        if let Some(target) = target {
+            let checked =
+                Batch::new(target).try_run(&mut found, |target, (sequence, moved)| async move {
+                    sequence.is_done = is_done(&target, sequence, *moved).await?;
+                    Ok(())
+                });
+            checked.await?;
+        }
+        self.sequences.extend(found.into_iter().map(|(sequence, _)| sequence));
         Ok(())
     }
 
@@ -393,146 +432,171 @@ impl<I: Input> Transfer<I> {
         Ok(entry.is_some_and(|entry| entry.is_open)
             || self.source.store.protection().has_complete_evidence())
     }
+}
 
-    /// Records that a sequence leaves for the store `tag`, and drops it in the source. Returns
-    /// whether the move has dropped it, or an operator's drop came first.
-    async fn depart(&self, sequence: &Transferred, tag: Uuid) -> Result<DroppedBy, Error> {
-        let source = self.source.clone();
-        // The `Move` entry marks the move as unfinished, and the `Departure` entry says where the
-        // sequence has gone. If the row is dropped already, an earlier run has written both.
-        let is_already_dropped = sequence.row.retired;
-        if !is_already_dropped {
-            source.open_entry(Kind::Move, &sequence.name, tag).await?;
-        }
-
-        self.source
-            .run(&sequence.name, |operation| async move {
-                let protocol = &operation.protocol;
-                let deadline = operation.deadline;
-                if !is_already_dropped {
-                    protocol.open_entry(Kind::Departure, tag, deadline).await?;
-                }
-                // It is no failure if an earlier run or an operator has dropped the sequence.
-                match dropping::retire(&source, &operation, tag).await {
-                    Err(error) if !error.is_dropped() => return Err(error),
-                    _ => {}
-                }
-
-                // A run on another host may have done the drop, and this host must remember it too.
-                let decisions = protocol.read_decisions(deadline).await?;
-                protocol.publish_decisions(&decisions.without_clones(), deadline).await?;
-                if decisions.was_dropped_before_move() {
-                    Ok(DroppedBy::Operator)
-                } else {
-                    Ok(DroppedBy::Move)
-                }
-            })
-            .await
+/// Records that a sequence leaves for the store `tag`, and drops it in the source. Returns
+/// whether the move has dropped it, or an operator's drop came first.
+async fn depart(catalog: &Catalog, sequence: &Transferred, tag: Uuid) -> Result<DroppedBy, Error> {
+    let source = catalog.clone();
+    // The `Move` entry marks the move as unfinished, and the `Departure` entry says where the
+    // sequence has gone. If the row is dropped already, an earlier run has written both.
+    let is_already_dropped = sequence.row.retired;
+    if !is_already_dropped {
+        source.open_entry(Kind::Move, &sequence.name, tag).await?;
     }
 
-    /// Hands over a dropped sequence too, so that only the target can revive it.
-    async fn depart_dropped(&self, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
-        // Without this entry, a repeated move would take the drop to be its own.
-        dropping::add_entry(&self.source, name).await?;
-        let depart = self.source.run(name, |Operation { protocol, deadline, .. }| async move {
-            protocol.open_entry(Kind::Departure, tag, deadline).await
-        });
-        depart.await
-    }
-
-    /// Returns the final state of a dropped sequence, and the watermarks of its keys. S29: the
-    /// store may have lost a claimed range since the move began.
-    async fn read_claims(
-        &mut self,
-        sequence: &Transferred,
-    ) -> Result<(Row, Option<KeyValues>), Error> {
-        let row = sequence.row;
-        if !self.source.store.protection().has_complete_evidence() {
-            return Ok((row, None));
-        }
-
-        let mut evidence = self.source.evidence(&sequence.name).await?;
-        let repair = Repair { row: Some(row), ..evidence.repair() };
-        let row = repair.goal(row.created, self.source.begin().await?.0.attempt()?).unwrap_or(row);
-
-        let mut keys = None;
-        if row.is_per_key() {
-            let keys = keys.insert(KeyValues::new(row.definition())?);
-            read_key_watermarks(&self.source, &mut evidence, keys, &mut |_, _| ()).await?;
-        }
-        if let Some(unreadable) = evidence.unreadable.first() {
-            return Err(blocked(&sequence.name, &format!("{unreadable}; run the move again")));
-        }
-        Ok((row, keys))
-    }
-
-    /// Adds the stored keys to those that are `known`.
-    async fn read_keys(
-        &mut self,
-        sequence: &Transferred,
-        known: Option<KeyValues>,
-    ) -> Result<KeyValues, Error> {
-        let definition = sequence.row.definition();
-        let keys = self.source.keys_unchecked(&sequence.name, definition).await?;
-        let mut values = known.map_or_else(|| KeyValues::new(definition), Ok)?;
-        match values.add_stored(&keys, &mut self.recovery.input().progress()).await? {
-            Some(problem) => Err(blocked(&sequence.name, &problem)),
-            None => Ok(values),
-        }
-    }
-
-    /// Copies the final value and the keys of a sequence that the source has dropped. Then ends its
-    /// move in the target, and revives it there if it was in service before the move.
-    async fn copy(&mut self, target: &Catalog, sequence: &mut Transferred) -> Result<(), Error> {
-        let name = &sequence.name.clone();
-        let dropped = self.source.read_row(name).await?.0.filter(|row| row.retired);
-        sequence.row = dropped.ok_or_else(|| changed(name))?;
-
-        // The watermark store may know of IDs that the source has lost since the move began.
-        let (row, values) = self.read_claims(sequence).await?;
-        let definition = row.definition();
-
-        // Give the target's copy its final value and its keys while it is still dropped.
-        dropped::write(target, name, Row { created: Some(sequence.creation), ..row }).await?;
-        if row.is_per_key() {
-            let mut values = self.read_keys(sequence, values).await?;
-            let keys = target.keys_unchecked(name, definition).await?;
-            // The values come from the source itself, so no jump needs confirmation.
-            let advance = KeyAdvance::default().max_jump(u64::MAX);
-            let report = values.advance(&keys, advance, self.recovery.input().progress()).await?;
-            if let Some(problem) = report.errors.first() {
-                return Err(blocked(name, problem));
+    catalog
+        .run(&sequence.name, |operation| async move {
+            let protocol = &operation.protocol;
+            let deadline = operation.deadline;
+            if !is_already_dropped {
+                protocol.open_entry(Kind::Departure, tag, deadline).await?;
             }
-            sequence.keys = report.total;
-        }
-
-        // So far, the move's journal entries have kept the copy out of service. A sequence that
-        // stays dropped needs the entry of a drop before those are closed (S27).
-        if !sequence.is_live {
-            dropping::add_entry(target, name).await?;
-        }
-        match sequence.kept_by {
-            // A third store has the sequence. Naming it keeps the target from reviving the copy.
-            Some(store) => target.close_entry(Kind::Move, name, store).await?,
-            None => {
-                // `forget_move` does not close this entry if another run has already revived the
-                // row.
-                target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
-                moves::forget_move(target, name).await?;
+            // It is no failure if an earlier run or an operator has dropped the sequence.
+            match dropping::retire(&source, &operation, tag).await {
+                Err(error) if !error.is_dropped() => return Err(error),
+                _ => {}
             }
-        }
 
-        if sequence.is_live && row.is_per_key() {
-            target.keys_unchecked(name, definition).await?.restore().await?;
-        } else if sequence.is_live {
-            let revive = Advance {
-                is_recovery: true,
-                ..Advance::above(row.timestamp.value).recreate(definition)
-            };
-            target.advance(name, revive).await?;
-        }
-        Ok(())
+            // A run on another host may have done the drop, and this host must remember it too.
+            let decisions = protocol.read_decisions(deadline).await?;
+            protocol.publish_decisions(&decisions.without_clones(), deadline).await?;
+            if decisions.was_dropped_before_move() {
+                Ok(DroppedBy::Operator)
+            } else {
+                Ok(DroppedBy::Move)
+            }
+        })
+        .await
+}
+
+/// Hands over a dropped sequence too, so that only the target can revive it.
+async fn depart_dropped(source: &Catalog, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
+    // Without this entry, a repeated move would take the drop to be its own.
+    dropping::add_entry(source, name).await?;
+    let depart = source.run(name, |Operation { protocol, deadline, .. }| async move {
+        protocol.open_entry(Kind::Departure, tag, deadline).await
+    });
+    depart.await
+}
+
+/// Returns the final state of a dropped sequence and, if it is per-key, the claims of its keys. S29:
+/// the store may have lost a claimed range since the move began.
+async fn read_claims(
+    source: &Catalog,
+    sequence: &Transferred,
+) -> Result<(Row, Option<KeyValues>), Error> {
+    let row = sequence.row;
+    if !source.store.protection().has_complete_evidence() {
+        let keys = row.is_per_key().then(|| KeyValues::new(row.definition()));
+        return Ok((row, keys.transpose()?));
     }
+
+    let mut evidence = source.evidence(&sequence.name).await?;
+    let repair = Repair { row: Some(row), ..evidence.repair() };
+    let row = repair.goal(row.created, source.begin().await?.0.attempt()?).unwrap_or(row);
+
+    let mut keys = None;
+    if row.is_per_key() {
+        let keys = keys.insert(KeyValues::new(row.definition())?);
+        read_key_watermarks(source, &mut evidence, keys, &mut |_, _| ()).await?;
+    }
+    if let Some(unreadable) = evidence.unreadable.first() {
+        return Err(blocked(&sequence.name, &format!("{unreadable}; run the move again")));
+    }
+    Ok((row, keys))
+}
+
+/// Adds the stored keys of per-key `sequences` to the `values` of each, in one scan.
+async fn read_keys(
+    source: &Catalog,
+    sequences: &[&Transferred],
+    values: &mut [KeyValues],
+    on_progress: &mut Progress<'_>,
+) -> Result<(), Error> {
+    let keys = Batch::new(source).try_run(sequences, |source, sequence| async move {
+        source.keys_unchecked(&sequence.name, sequence.row.definition()).await
+    });
+    let keys = keys.await?;
+    KeyValues::add_stored(values.iter_mut().zip(&keys).collect(), on_progress).await?;
+
+    for (sequence, values) in sequences.iter().zip(values) {
+        if let Some(problem) = values.corrupt() {
+            return Err(blocked(&sequence.name, problem));
+        }
+    }
+    Ok(())
+}
+
+/// Gives the target's copy the final value of a sequence that the source has dropped, and leaves
+/// it dropped. Returns the result of [`read_claims`].
+async fn copy_row(
+    source: &Catalog,
+    target: &Catalog,
+    sequence: &mut Transferred,
+) -> Result<(Row, Option<KeyValues>), Error> {
+    let name = &sequence.name.clone();
+    let dropped = source.read_row(name).await?.0.filter(|row| row.retired);
+    let is_same_kind = |row: &Row| row.is_per_key() == sequence.row.is_per_key();
+    sequence.row = dropped.filter(is_same_kind).ok_or_else(|| changed(name))?;
+
+    // The watermark store may know of IDs that the source has lost since the move began.
+    let (row, values) = read_claims(source, sequence).await?;
+    dropped::write(target, name, Row { created: Some(sequence.creation), ..row }).await?;
+    Ok((row, values))
+}
+
+/// Ends the move of a sequence in the target, which must have its final `row` and all of its keys.
+/// Then revives it there if it was in service before the move.
+async fn put_in_service(target: &Catalog, sequence: &Transferred, row: Row) -> Result<(), Error> {
+    let name = &sequence.name;
+    let definition = row.definition();
+
+    // So far, the move's journal entries have kept the copy out of service. A sequence that
+    // stays dropped needs the entry of a drop before those are closed (S27).
+    if !sequence.is_live {
+        dropping::add_entry(target, name).await?;
+    }
+    match sequence.kept_by {
+        // A third store has the sequence. Naming it keeps the target from reviving the copy.
+        Some(store) => target.close_entry(Kind::Move, name, store).await?,
+        None => {
+            // `forget_move` does not close this entry if another run has already revived the
+            // row.
+            target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
+            moves::forget_move(target, name).await?;
+        }
+    }
+
+    if sequence.is_live && row.is_per_key() {
+        target.keys_unchecked(name, definition).await?.restore().await?;
+    } else if sequence.is_live {
+        let revive = Advance {
+            is_recovery: true,
+            ..Advance::above(row.timestamp.value).recreate(definition)
+        };
+        target.advance(name, revive).await?;
+    }
+    Ok(())
+}
+
+/// Closes the entries that both stores still have for the move of a sequence.
+async fn close_move(
+    source: &Catalog,
+    target: &Catalog,
+    Transferred { name, is_done, .. }: &Transferred,
+    tag: Uuid,
+) -> Result<(), Error> {
+    if *is_done && moves::is_moving(target, name, tag).await? {
+        // A second run of the same move has reopened the entries.
+        target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
+        target.close_entry(Kind::Move, name, Uuid::nil()).await?;
+    }
+
+    if moves::is_moving(source, name, tag).await? {
+        source.close_entry(Kind::Move, name, tag).await?;
+    }
+    Ok(())
 }
 
 /// Returns whether the target needs nothing more for a sequence. Fails if the target has lost the

@@ -3,6 +3,7 @@
 mod advice;
 mod disk;
 mod handover;
+mod many;
 mod room;
 mod steady;
 

@@ -1,10 +1,9 @@
 //! `lseq alter`
 
-use lamport_seq::__private::admin::{self, Widening, WideningReport};
+use lamport_seq::__private::admin::{self, Batch, Widening};
 use lamport_seq::{Catalog, Definition, Error, SequenceName};
 use serde_json::json;
 
-use crate::connection::Connection;
 use crate::context::Context;
 use crate::definition::Column;
 use crate::printer::{OutputError, Printer};
@@ -43,36 +42,32 @@ pub(crate) struct Args {
 impl Args {
     /// Changes the bounds of the sequences, and prints their definitions before and after.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let mut names = Vec::new();
-        for argument in &self.names {
-            let name = super::name(argument)?;
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        }
+        let names = super::distinct_names(&self.names)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
 
-        let mut before = Vec::new();
+        let before = connection.wait(Batch::new(&catalog).try_run(&names, read_definition))?;
         let mut widenings = Vec::new();
-        for name in &names {
-            let definition = read_definition(&connection, &catalog, name)?;
-            let (min_value, max_value) = self.bounds(&definition);
-            before.push(definition);
+        for (name, definition) in names.iter().zip(&before) {
+            let (min_value, max_value) = self.bounds(definition);
             widenings.push(Widening { name: name.clone(), min_value, max_value });
         }
 
-        let WideningReport { done, failure } =
-            connection.wait(admin::alter_all(&catalog, &widenings))?;
-        let mut changes = names.iter().zip(before.iter().zip(&done));
-        let printed =
-            changes.try_for_each(|(name, (old, new))| show(name, old, new, context.printer));
+        let widened = connection.wait(admin::alter_all(&catalog, &widenings))?;
+        let mut changes = names.iter().zip(&before).zip(&widened.results);
+        let printed = changes.try_for_each(|((name, old), result)| match result {
+            Some(Ok(new)) => show(name, old, new, context.printer),
+            _ => Ok(()),
+        });
+
+        let (done, failure) = widened.split();
         if let Some(error) = failure {
-            context.printer.important_warning(&format!(
-                "the sequences before `{}` have the new bounds; to change the rest, resolve the \
-                 error below and repeat the command",
-                names[done.len()]
-            ));
+            if !done.is_empty() {
+                context.printer.important_warning(
+                    "only the listed sequences have the new bounds; to change the rest, resolve \
+                     the error below and repeat the command",
+                );
+            }
             return Err(error.into());
         }
 
@@ -95,15 +90,11 @@ impl Args {
     }
 }
 
-fn read_definition(
-    connection: &Connection,
-    catalog: &Catalog,
-    name: &SequenceName,
-) -> Result<Definition, Error> {
+async fn read_definition(catalog: Catalog, name: &SequenceName) -> Result<Definition, Error> {
     // Try `get` first, because it can repair a lost row. It refuses a sequence that has stopped,
     // whose bounds may have to be widened before a recovery, so use `inspect` then.
-    let info = match connection.wait(catalog.get(name)) {
-        Err(error) if error.stop().is_some() => connection.wait(admin::inspect(catalog, name)),
+    let info = match catalog.get(name).await {
+        Err(error) if error.stop().is_some() => admin::inspect(&catalog, name).await,
         result => result,
     };
     Ok(info?.definition)

@@ -8,8 +8,8 @@ use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use lamport_seq::__private::admin;
-use lamport_seq::__private::recovery::{Concern, Input as _, RecoveryRun};
+use lamport_seq::__private::admin::{self, Batch};
+use lamport_seq::__private::recovery::{Concern, Input as _, KeyValues, RecoveryRun};
 use lamport_seq::__private::text::atomic_write;
 use lamport_seq::recovery::{Action, RecoveryOptions};
 use lamport_seq::store::StoreErrorKind;
@@ -110,16 +110,14 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
         return Err(Failure::refused(message).hint(Concern::Moving.to_string()).into());
     }
 
-    let mut sequences = Vec::new();
-    for plan in plans {
-        // A sequence that was dropped or belongs to another store may have evidence but no row.
-        if plan.evidence.row.is_none() && plan.action == Action::Skip {
-            continue;
-        }
-        let info = connection.wait(catalog.get(&plan.evidence.name))?;
-        let moved_to = plan.evidence.moved_to().map(|tag| tag.to_string());
-        sequences.push(Saved { info, moved_to });
-    }
+    // A sequence that was dropped or belongs to another store may have evidence but no row.
+    let stored =
+        plans.into_iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
+    let sequences = Batch::new(&catalog).try_run(stored, |catalog, plan| async move {
+        let info = catalog.get(&plan.evidence.name).await?;
+        Ok(Saved { info, moved_to: plan.evidence.moved_to().map(|tag| tag.to_string()) })
+    });
+    let sequences = connection.wait(sequences)?;
 
     if sequences.is_empty() {
         let message = format!("found no sequences in {}", connection.store.location());
@@ -149,8 +147,8 @@ fn write(
     context: &Context,
     output: &mut dyn Write,
 ) -> anyhow::Result<u64> {
+    let mut stored_keys = read_keys(connection, sequences, Console(context.printer))?.into_iter();
     let mut writer = Writer::new(BufWriter::new(output), connection.store.location())?;
-    let mut progress = Console(context.printer).progress();
     let store_tag = connection.wait(admin::store_tag(&connection.catalog()))?.to_string();
 
     let mut keys = 0;
@@ -158,28 +156,44 @@ fn write(
         let created = sequence.created.map(|id| id.to_string());
         let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });
         writer.line(&definition::merge([status::object(sequence), origin]))?;
-        if !sequence.per_key {
-            continue;
-        }
+        let Some(values) = sequence.per_key.then(|| stored_keys.next()).flatten() else { continue };
 
-        let mut scan = target::read_keys(connection, sequence)?.scan();
-        while let Some(page) = connection.wait(scan.next_page())? {
-            for (key, row) in page {
-                let row = row.map_err(|corrupt| {
-                    let message = format!("`{}` is corrupt: {}", corrupt.name, corrupt.problem);
-                    Failure::refused(message).hint("see docs/guides/operations.md")
-                })?;
-                writer.key(&key, row.timestamp.value)?;
-                keys += 1;
-            }
-            // With none reported as done, the progress notes show how many keys were read.
-            progress(0, keys);
+        let mut page = values.page(None)?;
+        while let Some((last, _)) = page.last() {
+            page.iter().try_for_each(|(key, value)| writer.key(key, *value))?;
+            page = values.page(Some(last))?;
         }
-        // If the table was truncated during the scan, keys are missing from the backup. The
-        // sequence's own row is then gone or replaced too, which this detects.
-        super::check_parent(connection, sequence)?;
+        keys += values.total();
     }
 
     writer.finish()?;
     Ok(keys)
+}
+
+/// Returns the keys of each per-key sequence, from one scan of the store.
+fn read_keys(
+    connection: &Connection,
+    sequences: &[Saved],
+    console: Console,
+) -> anyhow::Result<Vec<KeyValues>> {
+    let parents = sequences.iter().map(|saved| &saved.info).filter(|info| info.per_key);
+    let mut values = Vec::new();
+    let mut keys = Vec::new();
+    for parent in parents.clone() {
+        values.push(KeyValues::new(parent.definition)?);
+        keys.push(target::read_keys(connection, parent)?);
+    }
+    let scanned = values.iter_mut().zip(&keys).collect();
+    connection.wait(KeyValues::add_stored(scanned, &mut console.progress()))?;
+
+    for (parent, values) in parents.zip(&values) {
+        if let Some(problem) = values.corrupt() {
+            let message = format!("`{}` has a corrupt row, for {problem}", parent.name);
+            return Err(Failure::refused(message).hint("see docs/guides/operations.md").into());
+        }
+        // If the table was truncated during the scan, keys are missing from the backup. The
+        // sequence's own row is then gone or replaced too, which this detects.
+        super::check_parent(connection, parent)?;
+    }
+    Ok(values)
 }

@@ -1,8 +1,8 @@
 //! `lseq create`
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
+use lamport_seq::__private::admin::{self, Created, Creation, Outcomes};
 use lamport_seq::__private::{SkipObstacle, StoreHandleExt as _, Suggestion};
 use lamport_seq::{Advance, Definition, Error, SequenceName};
 use serde_json::json;
@@ -61,24 +61,29 @@ impl Args {
 
         // An ordinary sequence named `tickets:acme` makes the key `acme` of `tickets` unusable.
         // Look for such names before creating anything, so that a failed read changes nothing.
-        let mut unusable_keys = Vec::new();
+        let mut unusable_keys = BTreeMap::new();
         if self.per_key {
             for name in &names {
-                unusable_keys.push(connection.wait(admin::unusable_keys(&catalog, name))?);
+                unusable_keys.insert(name, connection.wait(admin::unusable_keys(&catalog, name))?);
             }
         }
 
         let creation =
             Creation { definition, is_per_key: self.per_key, may_exist: self.if_not_exists };
-        let CreationReport { done, failure } = connection
-            .wait(creation.create_all(&catalog, &names))
-            .map_err(|error| match self.definition.start() {
+        let created = connection.wait(creation.create_all(&catalog, &names));
+        let (done, failure) =
+            created.map_or_else(|error| (Vec::new(), Some(error)), Outcomes::split);
+        if done.is_empty()
+            && let Some(error) = failure
+        {
+            return Err(match self.definition.start() {
                 Some(start) if !self.per_key => suggest_advance(error, start, &connection),
                 _ => explain(error, creation, &connection),
-            })?;
+            });
+        }
 
-        for (created, keys) in done.iter().zip(&unusable_keys) {
-            if created.is_new {
+        for created in done.iter().filter(|created| created.is_new) {
+            if let Some(keys) = unusable_keys.get(&created.name) {
                 warn_of_unusable_keys(keys, context.printer);
             }
         }
@@ -87,11 +92,10 @@ impl Args {
         warn_of_obstacles(&done, context, &connection);
 
         if let Some(error) = failure {
-            context.printer.important_warning(&format!(
-                "only the sequences before `{}` are ready; to create the rest, resolve the error \
-                 below and repeat the command with --if-not-exists",
-                names[done.len()]
-            ));
+            context.printer.important_warning(
+                "only the listed sequences are ready; to create the rest, resolve the error below \
+                 and repeat the command with --if-not-exists",
+            );
             return Err(error.into());
         }
         super::check_output_of_change(printed)

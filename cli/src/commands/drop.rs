@@ -1,7 +1,8 @@
 //! `lseq drop`
 
-use lamport_seq::__private::{Suggestion, admin};
-use lamport_seq::{Catalog, SequenceInfo, SequenceName};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::admin::{self, Batch};
+use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName, StopCause};
 
 use super::status;
 use crate::connection::Connection;
@@ -17,43 +18,91 @@ use crate::report::on_the_same_store;
 /// duplicates, and the watermarks record the drop too. A per-key sequence is dropped with all its
 /// keys.
 ///
+/// Several sequences share one wait for the cluster's disks. If one of them does not exist, none is
+/// dropped.
+///
 /// `lseq recover NAME --revive` shows how to bring a sequence back, after its last reserved ID.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   lseq drop orders --yes
 
-With --json: the `lseq status NAME` object, with \"retired\":true.")]
+With --json: the `lseq status NAME` object for each sequence, with \"retired\":true.")]
 pub(crate) struct Args {
-    /// Sequence name
-    name: String,
-    /// Confirm dropping the sequence
+    /// Sequence names
+    #[arg(value_name = "NAME", required = true)]
+    names: Vec<String>,
+    /// Confirm dropping the sequences
     #[arg(long)]
     yes: bool,
 }
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let name = super::name(&self.name)?;
+        let names = super::distinct_names(&self.names)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
 
-        if self.yes {
-            return drop_sequence(context, &connection, &catalog, &name);
+        match &names[..] {
+            [name] if !self.yes => {
+                let info = connection.wait(admin::inspect(&catalog, name))?;
+                return Err(unconfirmed(name, &info).into());
+            }
+            // A single name is checked by its drop.
+            [_] => {}
+            _ => drop(connection.wait(Batch::new(&catalog).try_run(&names, inspect))?),
         }
-        let info = connection.wait(admin::inspect(&catalog, &name))?;
-        Err(unconfirmed(&name, &info).into())
+        if !self.yes {
+            let message = format!("dropping {} sequences stops all their clients", names.len());
+            let hint = "nothing was changed; to confirm, repeat the command with --yes";
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        drop_all(context, &connection, &catalog, &names)
     }
 }
 
-/// Drops a sequence, and tells the operator which clients may still issue its IDs.
-fn drop_sequence(
+fn is_dropped(error: &Error) -> bool {
+    error.stop().is_some_and(|stop| stop.cause == StopCause::Retired)
+}
+
+async fn inspect(catalog: Catalog, name: &SequenceName) -> Result<SequenceInfo, Error> {
+    admin::inspect(&catalog, name).await
+}
+
+/// Drops sequences, and tells the operator which clients may still issue their IDs.
+fn drop_all(
     context: &Context,
     connection: &Connection,
     catalog: &Catalog,
-    name: &SequenceName,
+    names: &[SequenceName],
 ) -> anyhow::Result<()> {
-    let info = connection.wait(catalog.drop(name))?;
+    let drops = Batch::new(catalog).run(names, |catalog, name| async move {
+        match catalog.drop(name).await {
+            // A command that has failed halfway can be repeated.
+            Err(error) if names.len() > 1 && is_dropped(&error) => inspect(catalog, name).await,
+            dropped => dropped,
+        }
+    });
+    let (dropped, failure) = connection.wait(drops).split();
 
+    dropped.iter().try_for_each(|info| show(context, info))?;
+    if !dropped.is_empty() {
+        let note = "running servers refuse the sequence within 5 s; stop other clients, \
+                    which may still issue buffered IDs";
+        super::report_notice(context, catalog, note);
+    }
+
+    let Some(error) = failure else { return Ok(()) };
+    if !dropped.is_empty() {
+        context.printer.important_warning(
+            "only the listed sequences are known to be dropped; to drop the rest, resolve the \
+             error below and repeat the command",
+        );
+    }
+    Err(error.into())
+}
+
+fn show(context: &Context, info: &SequenceInfo) -> anyhow::Result<()> {
+    let name = &info.name;
     let text = if info.per_key {
         format!("dropped {name} and all its keys")
     } else if info.rollback.is_some() {
@@ -62,7 +111,7 @@ fn drop_sequence(
     } else {
         format!("dropped {name} at {}", info.timestamp.value)
     };
-    super::check_output_of_change(context.printer.answer(text, &status::object(&info)))?;
+    super::check_output_of_change(context.printer.answer(text, &status::object(info)))?;
 
     if let Some(cause) = &info.rollback {
         context.printer.important_warning(&format!(
@@ -70,9 +119,6 @@ fn drop_sequence(
             on_the_same_store(&lost_writes::hint(), context)
         ));
     }
-    let note = "running servers refuse the sequence within 5 s; stop other clients, \
-                which may still issue buffered IDs";
-    super::report_notice(context, catalog, note);
     Ok(())
 }
 

@@ -27,6 +27,8 @@ mod recover;
 mod serve;
 mod status;
 
+use std::collections::BTreeSet;
+
 use clap::Subcommand;
 use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
@@ -94,6 +96,12 @@ impl Command {
 /// Validates a sequence or lease name.
 fn name(name: &str) -> Result<SequenceName, Error> {
     Ok(SequenceName::new(name)?)
+}
+
+/// Parses sequence names, and leaves out repetitions.
+fn distinct_names(arguments: &[String]) -> Result<Vec<SequenceName>, Error> {
+    let mut seen = BTreeSet::new();
+    arguments.iter().filter(|it| seen.insert(*it)).map(|argument| name(argument)).collect()
 }
 
 /// Returns the largest jump that the operator has confirmed, given the value of `--yes`.

@@ -438,6 +438,44 @@ fn dropping_twice_changes_nothing() {
 }
 
 #[test]
+fn several_sequences_are_dropped_together_or_not_at_all() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&["create", "users", "teams"]);
+    env.fails(1, "repeat the command with --yes", &["drop", "orders", "users"]);
+    env.fails(1, "`usrs`", &["drop", "orders", "usrs", "--yes"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
+
+    // The second run stands for the repetition of a command that has failed halfway.
+    for _ in 0..2 {
+        let dropped = env.ok(&["drop", "orders", "users", "orders", "--yes"]);
+        assert_eq!(dropped, "dropped orders at 1\ndropped users at 0\n");
+    }
+    env.fails(1, "it was dropped", &["alloc", "users"]);
+    assert_eq!(env.ok(&["alloc", "teams"]), "1\n");
+}
+
+#[test]
+fn one_scan_keeps_the_keys_of_several_sequences_apart() {
+    let env = TestEnv::embedded();
+    let counts = [("bill", 3), ("bills", 5), ("notes", 7)];
+    for (name, count) in counts {
+        env.ok(&["alloc", name, "--create", "--key=acme:eu", &format!("--count={count}")]);
+    }
+    env.ok(&["backup", "ids.jsonl"]);
+    env.ok(&["move", "--to=sqlite:moved.db", "--execute"]);
+    let restored = "--store=sqlite:restored.db";
+    env.ok(&["init", restored]);
+    env.ok(&["recover", restored, "--from=ids.jsonl", "--complete", "--execute"]);
+
+    for store in ["--store=sqlite:moved.db", restored] {
+        for (name, count) in counts {
+            let next = env.ok(&["alloc", store, name, "--key=acme:eu"]);
+            assert_eq!(next, format!("{}\n", count + 1), "{store} {name}");
+        }
+    }
+}
+
+#[test]
 fn migrated_column_is_reported_as_nearly_full() {
     let env = TestEnv::embedded();
     for (name, start, increment) in [("up", "2000000000", "1"), ("down", "-2000000000", "-1")] {

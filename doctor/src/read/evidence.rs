@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::admin::Batch;
 use lamport_seq::__private::cql::CqlStoreExt as _;
 use lamport_seq::__private::recovery::{Evidence, KeyReport};
 use lamport_seq::__private::store::WatermarkFailure;
@@ -20,9 +20,6 @@ use uuid::Uuid;
 
 use super::{Options, is_transient, unreadable};
 use crate::facts::{Facts, KeyLoss, Loss, Losses, ReadResult, UnavailableLocation, Unreadable};
-
-/// The number of sequences read at a time. Each reads many days of records concurrently.
-const CONCURRENCY: usize = 4;
 
 const RESTORE_ACCESS: &str = "restore access to that location; see docs/reference/lost-writes.md";
 const USE_REPLACEMENT: &str = "if that database was replaced, set LSEQ_WATERMARK_STORE to the new \
@@ -73,10 +70,8 @@ pub(super) async fn read(
     // A sequence without a row counts as lost if its watermark comes from the same store instance
     // as those of the other sequences.
     let instances = all.iter().flat_map(related_instances).collect();
-    for evidence in &mut all {
-        if evidence.is_per_key && evidence.definition.is_some() {
-            compare_keys(store, evidence, &mut result, options).await;
-        }
+    compare_keys(store, &mut all, &mut result, options).await;
+    for evidence in &all {
         result.found.extend(loss(evidence, &instances));
         if evidence.is_repairable() {
             result.repairable.insert(evidence.name.clone());
@@ -152,26 +147,39 @@ fn record_state(evidence: &Evidence, result: &mut Losses) {
     }
 }
 
-/// Compares the keys of a per-key sequence with their watermarks, and adds the outcome to `result`.
+/// Compares the keys of the per-key sequences with their watermarks, and adds the outcomes to
+/// `result`.
 async fn compare_keys(
     store: &StoreHandle,
-    evidence: &mut Evidence,
+    all: &mut [Evidence],
     result: &mut Losses,
     options: Options,
 ) {
-    let name = &evidence.name.clone();
     // Skip the comparison if a watermark location was unavailable a moment ago. That failure is
     // already recorded, and another attempt would cost another timeout.
-    let is_unavailable = evidence.unreadable.iter().any(|failure| match &failure.source {
-        Source::Watermark(origin) => origin.is_required || is_transient(&failure.error),
-        _ => false,
-    });
-    let compared = if is_unavailable {
-        Ok(KeyReport::default())
-    } else {
-        admin::compare_keys(&Catalog::new(store).timeout(options.timeout), evidence).await
+    let is_unavailable = |evidence: &Evidence| {
+        evidence.unreadable.iter().any(|failure| match &failure.source {
+            Source::Watermark(origin) => origin.is_required || is_transient(&failure.error),
+            _ => false,
+        })
     };
+    let per_key = all.iter_mut().filter(|it| it.is_per_key && it.definition.is_some());
+    let (skipped, mut compared): (Vec<_>, Vec<_>) = per_key.partition(|it| is_unavailable(it));
+    for evidence in skipped {
+        record_keys(evidence, Ok(KeyReport::default()), result);
+    }
 
+    let catalog = Catalog::new(store).timeout(options.timeout);
+    let borrowed = compared.iter_mut().map(|evidence| &mut **evidence).collect();
+    let reports = admin::compare_all_keys(&catalog, borrowed).await;
+    let reports = reports.unwrap_or_else(|error| vec![Err(error); compared.len()]);
+    for (evidence, report) in compared.into_iter().zip(reports) {
+        record_keys(evidence, report, result);
+    }
+}
+
+fn record_keys(evidence: &Evidence, compared: Result<KeyReport, Error>, result: &mut Losses) {
+    let name = &evidence.name;
     let context = format!("cannot compare the keys of {name} with their watermarks");
     let failure = match &compared {
         Ok(keys) => keys.errors.first().map(|first| {
@@ -233,26 +241,28 @@ async fn gather(
     options: Options,
 ) -> Vec<(SequenceName, ReadResult<Evidence>)> {
     let catalog = Catalog::new(store).timeout(options.timeout);
-    let names = Vec::from_iter(names);
-    let mut all = Vec::new();
-    for batch in names.chunks(CONCURRENCY) {
-        let results = join_all(batch.iter().map(|name| catalog.survey(name))).await;
-        let is_unavailable = results.iter().all(has_transient_failure);
-        all.extend(results.into_iter().map(|read| read.map_err(|error| unreadable_row(&error))));
-        if is_unavailable {
-            break;
-        }
-    }
+    let mut all = vec![None; names.len()];
+    let surveys = names.iter().zip(&mut all);
+    let surveys = Batch::new(&catalog).run(surveys, |catalog, (name, read)| async move {
+        let evidence = catalog.survey(name).await;
+        let failure = failure(store, &evidence);
+        *read = Some(evidence.map_err(|error| unreadable_row(&error)));
+        failure.map_or(Ok(()), Err)
+    });
+    surveys.await;
 
-    all.resize_with(names.len(), || Err(Unreadable::new("skipped after repeated read failures")));
-    names.into_iter().zip(all).collect()
+    let skipped = || Err(Unreadable::new("skipped after repeated read failures"));
+    names.into_iter().zip(all.into_iter().map(|read| read.unwrap_or_else(skipped))).collect()
 }
 
-fn has_transient_failure(evidence: &Result<Evidence, Error>) -> bool {
-    match evidence {
-        Ok(evidence) => evidence.unreadable.iter().any(|failure| is_transient(&failure.error)),
-        Err(error) => error.is_retryable(),
-    }
+/// Returns the error of a survey, or one for a source that has not responded to it.
+fn failure(store: &StoreHandle, evidence: &Result<Evidence, Error>) -> Option<Error> {
+    let evidence = match evidence {
+        Ok(evidence) => evidence,
+        Err(error) => return Some(error.clone()),
+    };
+    let failure = evidence.unreadable.iter().find(|failure| is_transient(&failure.error))?;
+    Some(Error::Unknown { location: store.location().into(), source: failure.error.clone() })
 }
 
 /// Returns the store instances that have held this sequence.

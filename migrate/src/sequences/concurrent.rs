@@ -1,45 +1,37 @@
-//! Runs store requests with bounded concurrency.
+//! Runs a call for each of many sequences, and reports the progress.
 
-use lamport_seq::Error;
-use tokio::task::JoinSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::admin::Batch;
+use lamport_seq::{Catalog, Error};
 
 use super::Sequences;
 use crate::source::Progress;
 
-/// Runs a call for each sequence, reports the progress and returns the results in order.
+/// Returns the results in order. The calls share one wait for a cluster's disks.
 ///
 /// Once the store is unavailable, calls in flight still finish and the others yield `None`.
-pub(super) async fn run_concurrently<T: Send + 'static>(
-    sequences: &Sequences,
-    calls: impl ExactSizeIterator<Item: Future<Output = Result<T, Error>> + Send + 'static>,
-) -> Vec<Option<Result<T, Error>>> {
-    // A cluster batches the disk syncs of concurrent requests, whereas SQLite runs one at a time
-    // while the timeouts of the others pass.
-    let max_in_flight = if sequences.store.location().starts_with("sqlite:") { 4 } else { 64 };
-
-    let total = calls.len() as u64;
-    let mut results: Vec<_> = (0..total).map(|_| None).collect();
-    let mut calls = calls.enumerate();
-    let mut done = 0;
-    let mut tasks = JoinSet::new();
-    let mut may_continue = true;
-
-    loop {
-        while may_continue && tasks.len() < max_in_flight {
-            let Some((index, call)) = calls.next() else { break };
-            tasks.spawn(async move { (index, call.await) });
+pub(super) fn run_concurrently<'a, I, T: Send + 'static, F>(
+    sequences: &'a Sequences,
+    items: impl ExactSizeIterator<Item = I>,
+    call: impl Fn(Catalog, I) -> F,
+) -> BoxFuture<'a, Vec<Option<Result<T, Error>>>>
+where
+    F: Future<Output = Result<T, Error>> + Send + 'a,
+{
+    let total = items.len() as u64;
+    let done = Arc::new(AtomicU64::new(0));
+    let outcomes = Batch::new(&sequences.catalog()).run(items, |catalog, item| {
+        let call = call(catalog, item);
+        let done = done.clone();
+        async move {
+            let result = call.await;
+            let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+            (sequences.options.progress)(Progress { unit: "sequences", done, total });
+            result
         }
-
-        match tasks.join_next().await {
-            Some(Ok((index, result))) => {
-                may_continue &= !matches!(result, Err(Error::Unavailable { .. }));
-                results[index] = Some(result);
-                done += 1;
-                (sequences.options.progress)(Progress { unit: "sequences", done, total });
-            }
-            Some(Err(panic)) => std::panic::resume_unwind(panic.into_panic()),
-            None => break,
-        }
-    }
-    results
+    });
+    Box::pin(async { outcomes.await.results })
 }

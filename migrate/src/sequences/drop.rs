@@ -15,17 +15,16 @@ impl Sequences {
         infos: Vec<SequenceInfo>,
     ) -> Vec<Result<SequenceInfo, Problem>> {
         let names: Vec<_> = infos.iter().map(|info| info.name.clone()).collect();
-        let call = |info: SequenceInfo| {
-            let catalog = self.catalog();
-            async move { if info.retired { Ok(info) } else { catalog.drop(&info.name).await } }
+        let call = |catalog: Catalog, info: SequenceInfo| async move {
+            if info.retired { Ok(info) } else { catalog.drop(&info.name).await }
         };
-        with_names(&names, run_concurrently(self, infos.into_iter().map(call)).await)
+        with_names(&names, run_concurrently(self, infos.into_iter(), call).await)
     }
 
     /// Completes the drops of an interrupted run.
     pub(crate) async fn finish_drops(&self, names: Vec<SequenceName>) -> Vec<Result<(), Problem>> {
-        let call = |name| finish_drop(self.store.clone(), self.catalog(), name);
-        with_names(&names, run_concurrently(self, names.clone().into_iter().map(call)).await)
+        let call = |catalog, name| finish_drop(self.store.clone(), catalog, name);
+        with_names(&names, run_concurrently(self, names.clone().into_iter(), call).await)
     }
 }
 

@@ -61,13 +61,11 @@ impl Sequences {
         &self,
         planned: impl ExactSizeIterator<Item = &Planned>,
     ) -> Vec<Lookup> {
-        let catalog = self.catalog();
-        let call = |planned: &Planned| {
-            let catalog = catalog.clone();
+        let call = |catalog, planned: &Planned| {
             let name = planned.name.clone();
             async move { StoredSequence::get(&catalog, &name).await }
         };
-        run_concurrently(self, planned.map(call)).await
+        run_concurrently(self, planned, call).await
     }
 }
 

@@ -68,9 +68,7 @@ impl Sequences {
         planned: impl ExactSizeIterator<Item = (&'p Planned, PriorState)>,
         mode: WriteMode,
     ) -> Vec<Option<Result<Option<Placement>, Error>>> {
-        let catalog = self.catalog();
-        let call = |(planned, before): (&Planned, PriorState)| {
-            let catalog = catalog.clone();
+        let call = |catalog: Catalog, (planned, before): (&Planned, PriorState)| {
             let planned = planned.clone();
             async move {
                 match place(&catalog, &planned, before, mode).await {
@@ -83,7 +81,7 @@ impl Sequences {
             }
         };
 
-        run_concurrently(self, planned.map(call)).await
+        run_concurrently(self, planned, call).await
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::{Journal, Kind};
 use crate::runtime::concurrent::try_join_limited;
@@ -21,9 +21,11 @@ const CONCURRENT_WRITES: usize = 32;
 
 /// The recent writes to the store's own table, by scope and name, that are not known to be on disk.
 #[derive(Debug, Default)]
-pub(in crate::evidence) struct UnsyncedEntries(
-    Mutex<BTreeMap<(String, SequenceName), (DurableWatermark, Instant)>>,
-);
+pub(in crate::evidence) struct UnsyncedEntries {
+    entries: Mutex<BTreeMap<(String, SequenceName), (DurableWatermark, Instant)>>,
+    /// Keeps concurrent operations from each writing all of the entries again.
+    confirming: tokio::sync::Mutex<()>,
+}
 
 impl UnsyncedEntries {
     pub(super) fn add(
@@ -35,7 +37,7 @@ impl UnsyncedEntries {
     ) {
         // Losing these only repeats some work.
         if !matches!(kind, Kind::Checkpoint | Kind::Skip | Kind::Heartbeat) {
-            lock(&self.0).insert((scope.to_owned(), name.clone()), (entry, Instant::now()));
+            lock(&self.entries).insert((scope.to_owned(), name.clone()), (entry, Instant::now()));
         }
     }
 }
@@ -44,7 +46,8 @@ impl Journal<'_> {
     /// Writes the entries again that were written until `time`, which must be one sync time ago.
     pub(crate) async fn confirm_on_disk(self, time: Instant) -> Result<(), StoreError> {
         let Some(own) = self.locations.own() else { return Ok(()) };
-        let unsynced = &self.locations.unsynced_entries.0;
+        let UnsyncedEntries { entries: unsynced, confirming } = &*self.locations.unsynced_entries;
+        let _turn = timeout_at(self.deadline, confirming.lock()).await;
 
         let mut due = {
             let mut entries = lock(unsynced);

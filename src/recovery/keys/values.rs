@@ -9,12 +9,15 @@ use futures_util::{StreamExt as _, stream};
 use super::Progress;
 use super::advance::KeyAdvance;
 use super::table::{Entry, KeyTable, Lacking};
-use crate::catalog::KeyCatalog;
+use crate::catalog::{KeyCatalog, SharedScan};
 use crate::error::{Error, invalid};
 use crate::recovery::KeyReport;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key};
+
+/// Takes in one stored key, with its row or the reason why that is invalid.
+type Visit = fn(&mut KeyValues, &Key, Result<Row, String>) -> Result<(), Error>;
 
 /// The furthest known ID of each key of a per-key sequence.
 ///
@@ -38,6 +41,10 @@ pub struct KeyValues {
     current: u64,
     /// What `check` has found out about the evidence itself.
     findings: KeyReport,
+    /// The sources that lack the keys which `check` has removed.
+    discarded: Lacking,
+    /// The problem of the first corrupt key that [`add_stored`](Self::add_stored) has found.
+    corrupt: Option<String>,
     /// Whether `check` has found the furthest evidence of every key in the watermark store.
     pub(super) is_independent: bool,
 }
@@ -54,6 +61,8 @@ impl KeyValues {
             has_saved: false,
             current: 0,
             findings: KeyReport::default(),
+            discarded: Lacking::default(),
+            corrupt: None,
             is_independent: false,
         })
     }
@@ -94,14 +103,24 @@ impl KeyValues {
     /// Adds the keys of a backup. Unlike those from [`add`](Self::add), they may be outdated.
     pub fn add_saved(&mut self, saved: &Self) -> Result<(), Error> {
         self.has_saved = true;
-        let mut page = saved.table.page(None)?;
+        let mut page = saved.page(None)?;
         while let Some((last, _)) = page.last() {
             for (key, value) in &page {
                 self.merge(key, Entry { value: *value, ..Entry::default() })?;
             }
-            page = saved.table.page(Some(last))?;
+            page = saved.page(Some(last))?;
         }
         Ok(())
+    }
+
+    /// Returns the next keys with their IDs, in key order, or none at the end.
+    pub fn page(&self, after: Option<&Key>) -> Result<Vec<(Key, i64)>, Error> {
+        self.table.page(after)
+    }
+
+    /// Returns the problem of the first corrupt key that [`add_stored`](Self::add_stored) has found.
+    pub fn corrupt(&self) -> Option<&str> {
+        self.corrupt.as_deref()
     }
 
     /// Returns the number of distinct keys.
@@ -153,83 +172,96 @@ impl KeyValues {
         options: KeyAdvance,
         mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<KeyReport, Error> {
-        self.compare(keys, &mut on_progress).await?;
+        Self::compare(vec![(self, keys)], &mut on_progress).await?;
         self.advance(keys, options.dry_run(true), on_progress).await
     }
 
-    /// Scans the stored keys, and discards the values of those that have reached them. Only keys
-    /// that may need to advance remain in the table.
+    /// Scans the stored keys of several sequences at once, and discards the values of those that
+    /// have reached them. Only keys that may need to advance remain in the tables.
     ///
     /// Also judges how complete the evidence is, by counting the keys that the caller's values and
     /// the watermark store lack.
     #[boxed]
-    pub(super) async fn compare(
-        &mut self,
-        keys: &KeyCatalog,
-        on_progress: &mut Progress<'_>,
+    pub(in crate::recovery) async fn compare<'a>(
+        mut sequences: Vec<(&'a mut Self, &'a KeyCatalog)>,
+        on_progress: &'a mut Progress<'_>,
     ) -> Result<(), Error> {
-        let mut scan = keys.scan();
-        let mut discarded = Lacking::default();
-        while let Some(page) = scan.next_rows().await? {
-            for (key, row) in page {
-                let entry = self.table.get(&key)?;
-                // Count the stored keys without evidence. If the caller has supplied values, a
-                // watermark is not enough, because the key may be spelled differently among those
-                // values.
-                let is_known = entry.is_some_and(|entry| entry.is_supplied || !self.has_supplied);
-                self.findings.unchecked += u64::from(!is_known);
+        Self::scan(&mut sequences, Self::compare_key, on_progress).await?;
 
-                // A corrupt row keeps its entry too, so that advancing it reports the problem.
-                let may_be_behind = match (entry, row) {
-                    (Some(entry), Ok(row)) => {
-                        self.definition.is_beyond(entry.value, row.timestamp.value)
-                    }
-                    (Some(_), Err(_)) => true,
-                    (None, _) => false,
-                };
-                if may_be_behind {
-                    continue;
-                }
-
-                // Note which sources lack this key before its entry is discarded.
-                let Entry { is_supplied, is_independent, .. } = entry.unwrap_or_default();
-                discarded.from_caller += u64::from(!is_supplied);
-                discarded.in_watermark_store += u64::from(!is_independent);
-                self.current += u64::from(entry.is_some());
-                self.table.remove(&key)?;
-            }
-            on_progress(self.current, self.total);
+        for (values, _) in sequences {
+            let kept = values.table.count_lacking()?;
+            let discarded = std::mem::take(&mut values.discarded);
+            values.findings.unlisted = discarded.from_caller + kept.from_caller;
+            values.is_independent = discarded.in_watermark_store + kept.in_watermark_store == 0;
         }
-
-        let kept = self.table.count_lacking()?;
-        self.findings.unlisted = discarded.from_caller + kept.from_caller;
-        self.is_independent = discarded.in_watermark_store + kept.in_watermark_store == 0;
         Ok(())
     }
 
-    /// Adds the value of every stored key. Returns the problem of the first corrupt one, if any.
-    pub(in crate::recovery) async fn add_stored(
-        &mut self,
-        keys: &KeyCatalog,
-        on_progress: &mut Progress<'_>,
-    ) -> Result<Option<String>, Error> {
-        // The keys that `compare` has discarded are counted again.
-        self.total -= std::mem::take(&mut self.current);
+    fn compare_key(&mut self, key: &Key, row: Result<Row, String>) -> Result<(), Error> {
+        let entry = self.table.get(key)?;
+        // Count the stored keys without evidence. If the caller has supplied values, a watermark is
+        // not enough, because the key may be spelled differently among those values.
+        let is_known = entry.is_some_and(|entry| entry.is_supplied || !self.has_supplied);
+        self.findings.unchecked += u64::from(!is_known);
 
-        let mut scan = keys.scan();
-        let mut corrupt = None;
-        while let Some(page) = scan.next_rows().await? {
-            for (key, row) in page {
-                match row {
-                    Ok(row) => {
-                        self.merge(&key, Entry { value: row.timestamp.value, ..Entry::default() })?;
-                    }
-                    Err(problem) => corrupt = corrupt.or(Some(format!("key `{key}`: {problem}"))),
-                }
-            }
-            on_progress(0, self.total);
+        // A corrupt row keeps its entry too, so that advancing it reports the problem.
+        let may_be_behind = match (entry, row) {
+            (Some(entry), Ok(row)) => self.definition.is_beyond(entry.value, row.timestamp.value),
+            (Some(_), Err(_)) => true,
+            (None, _) => false,
+        };
+        if may_be_behind {
+            return Ok(());
         }
-        Ok(corrupt)
+
+        // Note which sources lack this key before its entry is discarded.
+        let Entry { is_supplied, is_independent, .. } = entry.unwrap_or_default();
+        self.discarded.from_caller += u64::from(!is_supplied);
+        self.discarded.in_watermark_store += u64::from(!is_independent);
+        self.current += u64::from(entry.is_some());
+        self.table.remove(key)
+    }
+
+    /// Adds the value of every stored key of several sequences, in one scan of their store.
+    /// [`corrupt`](Self::corrupt) then tells whether a key was left out.
+    #[boxed]
+    pub async fn add_stored<'a>(
+        mut sequences: Vec<(&'a mut Self, &'a KeyCatalog)>,
+        on_progress: &'a mut Progress<'_>,
+    ) -> Result<(), Error> {
+        for (values, _) in &mut sequences {
+            // The keys that `compare` has discarded are counted again.
+            values.total -= std::mem::take(&mut values.current);
+        }
+        Self::scan(&mut sequences, Self::add_stored_key, on_progress).await
+    }
+
+    fn add_stored_key(&mut self, key: &Key, row: Result<Row, String>) -> Result<(), Error> {
+        match row {
+            Ok(row) => self.merge(key, Entry { value: row.timestamp.value, ..Entry::default() }),
+            Err(problem) => {
+                self.corrupt.get_or_insert_with(|| format!("key `{key}`: {problem}"));
+                Ok(())
+            }
+        }
+    }
+
+    /// Passes each stored key to `visit`, together with the values of its sequence.
+    async fn scan(
+        sequences: &mut [(&mut Self, &KeyCatalog)],
+        visit: Visit,
+        on_progress: &mut Progress<'_>,
+    ) -> Result<(), Error> {
+        let catalogs: Vec<_> = sequences.iter().map(|(_, keys)| *keys).collect();
+        let mut scan = SharedScan::new(&catalogs);
+        while let Some(page) = scan.next_rows().await? {
+            for (index, (key, row)) in page {
+                visit(sequences[index].0, &key, row)?;
+            }
+            let done = sequences.iter().map(|(values, _)| values.current).sum();
+            on_progress(done, sequences.iter().map(|(values, _)| values.total).sum());
+        }
+        Ok(())
     }
 
     /// Advances every key that is missing or behind its value. It is safe to interrupt and repeat.

@@ -9,13 +9,42 @@ use futures_util::future::try_join;
 use tokio::time::Instant;
 
 use super::candidate::Candidate;
-use super::{Input, Proposal, RecoveryRun, Timeouts};
-use crate::catalog::{Catalog, admission, disk};
+use super::margins::{self, Margins, Written};
+use super::{Input, Proposal, RecoveryRun};
+use crate::catalog::{Batch, Catalog, admission, disk};
 use crate::error::Error;
 use crate::evidence::Kind;
 use crate::recovery::apply::Ending;
+use crate::recovery::keys::Progress;
 use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
+use crate::runtime::boxed;
 use crate::store::StoreErrorKind;
+
+/// What a run does with all of its candidates before it goes on.
+#[derive(Clone, Copy)]
+enum Step {
+    Stop,
+    Recover,
+    Publish,
+}
+
+impl Step {
+    /// Returns the candidate's new margin entry, if the step has written one.
+    #[boxed]
+    async fn take<'a>(
+        self,
+        catalog: &'a Catalog,
+        candidate: &'a mut Candidate,
+        margins: &'a Margins,
+        on_progress: &'a mut Progress<'_>,
+    ) -> Result<Written, Error> {
+        match self {
+            Self::Stop => stop(catalog, candidate, on_progress).await.map(|()| None),
+            Self::Recover => recover(catalog, candidate, margins, on_progress).await,
+            Self::Publish => publish(catalog, candidate, on_progress).await.map(|()| None),
+        }
+    }
+}
 
 impl<I: Input> RecoveryRun<I> {
     /// Carries out the plans, and waits until running servers have had time to react and the
@@ -72,15 +101,17 @@ impl<I: Input> RecoveryRun<I> {
                 && (candidate.is_included() || !candidate.shows_loss())
         };
 
-        for (name, entry) in self.list_entries(Kind::Margin).await? {
-            let candidate = self.candidates.iter().find(|candidate| candidate.name == name);
-            if entry.is_restore_stop()
-                && let Some(Ok(plan)) = candidate.filter(is_recovered).map(Candidate::plan)
-            {
-                apply::end_stop(&self.catalog, plan, Ending::RestoreOnly).await?;
-            }
-        }
-        Ok(())
+        let entries = self.list_entries(Kind::Margin).await?;
+        let is_stopped = |candidate: &&Candidate| {
+            entries.get(&candidate.name).is_some_and(|entry| entry.is_restore_stop())
+        };
+        let stopped = self.candidates.iter().filter(is_recovered).filter(is_stopped);
+        let plans: Vec<_> = stopped.flat_map(Candidate::plan).collect();
+
+        let ended = Batch::new(&self.catalog).try_run(plans, |catalog, plan| async move {
+            apply::end_stop(&catalog, plan, Ending::RestoreOnly).await
+        });
+        ended.await.map(drop)
     }
 
     /// Fails if the applied plans leave anything for the operator to do.
@@ -126,21 +157,7 @@ impl<I: Input> RecoveryRun<I> {
 
         // The wait notices only the crashes since it began, so check that each row still has its
         // target.
-        for plan in plans {
-            let Some(Target { value, definition, .. }) = plan.target else { continue };
-            let is_kept = match catalog.get(&plan.evidence.name).await {
-                Ok(found) => {
-                    found.retired == plan.stays_dropped
-                        && !definition.is_beyond(value, found.timestamp.value)
-                }
-                Err(Error::NotFound { .. }) => false,
-                Err(error) => return Err(error.after_change()),
-            };
-            if !is_kept {
-                return Err(disk::not_on_disk(&catalog));
-            }
-        }
-        Ok(())
+        Batch::new(&catalog).try_run(plans, check_kept).await.map(drop)
     }
 
     /// Waits until the rows that have moved are on disk, in a run that has left others blocked.
@@ -156,11 +173,8 @@ impl<I: Input> RecoveryRun<I> {
     /// Stops the sequences that need the margin, until they have moved by it.
     async fn open_margins(&mut self) -> Result<(), Error> {
         let in_doubt = self.candidates.iter().filter(|candidate| candidate.options.is_in_doubt);
-        let mut in_doubt: Vec<_> = in_doubt.collect();
-        // An open entry makes a loss count as known, so the sequences that show one come last.
-        in_doubt.sort_by_key(|candidate| candidate.shows_loss());
-
-        if in_doubt.is_empty() {
+        let (with_loss, others): (Vec<_>, Vec<_>) = in_doubt.partition(|it| it.shows_loss());
+        if with_loss.is_empty() && others.is_empty() {
             return Ok(());
         }
 
@@ -169,10 +183,10 @@ impl<I: Input> RecoveryRun<I> {
             None => self.catalog.begin().await?.0.creation()?,
         };
         self.margins.begin(&self.catalog, tag).await?;
-        for candidate in in_doubt {
-            self.margins.open(&self.catalog, candidate, tag).await?;
-        }
-        Ok(())
+
+        // An open entry makes a loss count as known, so the sequences that show one come last.
+        self.margins.open(&self.catalog, others, tag).await?;
+        self.margins.open(&self.catalog, with_loss, tag).await
     }
 
     /// Recovers the candidates, and stores each failure in its candidate. Fails only if the store
@@ -181,92 +195,63 @@ impl<I: Input> RecoveryRun<I> {
     async fn apply_each(&mut self, candidates: &mut Vec<Candidate>) -> Result<(), Error> {
         // Recovering keys can take a long time, so first stop every sequence that is unsafe
         // meanwhile.
-        let mut timeouts = Timeouts::default();
-        for index in 0..candidates.len() {
-            let candidate = &mut candidates[index];
-            let stopped = stop(&self.catalog, candidate, &self.input).await;
-            let outage = timeouts.check(stopped.as_ref().err());
-            candidate.keep_error(stopped);
-            if outage.is_err() {
-                candidates.clear();
-                return outage;
-            }
+        if let Err(outage) = self.run_step(candidates, Step::Stop).await {
+            candidates.clear();
+            return Err(outage);
         }
 
-        // Ordinary sequences come first, so that they do not wait for keys. Undoing a move lets
-        // clients create sequences again, so it comes last, and only if the others were recovered.
-        candidates.sort_by_key(|candidate| {
-            (candidate.undoes_move(), candidate.plan().is_ok_and(|plan| plan.evidence.is_per_key))
-        });
-        let first_undo = candidates.partition_point(|candidate| !candidate.undoes_move());
-        for index in 0..candidates.len() {
-            let allowed = candidates[index].check_after(&candidates[..first_undo]);
-            let candidate = &mut candidates[index];
-            candidate.keep_error(allowed);
-
-            let recovered = self.recover(candidate).await;
-            let outage = timeouts.check(recovered.as_ref().err());
-            candidate.keep_error(recovered);
-            if outage.is_err() {
-                candidates.truncate(index);
-                return outage;
+        // Undoing a move lets clients create sequences again, so it comes last, and only if the
+        // others were recovered.
+        let (mut undone, others) = candidates.drain(..).partition(Candidate::undoes_move);
+        *candidates = others;
+        let mut applied = self.run_step(candidates, Step::Recover).await;
+        if applied.is_ok() {
+            for candidate in &mut undone {
+                candidate.keep_error(candidate.check_after(candidates));
             }
+            applied = self.run_step(&mut undone, Step::Recover).await;
+            candidates.append(&mut undone);
+        }
+
+        candidates.sort_by(|a, b| a.name.cmp(&b.name));
+        applied
+    }
+
+    /// Takes `step` for each candidate, and stores each failure in its candidate. If the store is
+    /// unavailable, fails and removes the candidates that were not reached.
+    async fn run_step(&mut self, candidates: &mut Vec<Candidate>, step: Step) -> Result<(), Error> {
+        // Ordinary sequences come first, so that they do not wait for keys.
+        let (ordinary, per_key): (Vec<_>, Vec<_>) =
+            candidates.drain(..).partition(|candidate| !candidate.has_keys());
+        let groups =
+            [(Batch::new(&self.catalog), ordinary), (Batch::one_at_a_time(&self.catalog), per_key)];
+
+        for (batch, mut group) in groups {
+            let margins = &self.margins;
+            let outcomes = batch.run(&mut group, |catalog, candidate| {
+                let mut on_progress = self.input.progress();
+                async move { step.take(&catalog, candidate, margins, &mut on_progress).await }
+            });
+            let outcomes = outcomes.await;
+
+            for (mut candidate, result) in group.into_iter().zip(outcomes.results) {
+                let Some(result) = result else { continue };
+                candidate.keep_error(result.map(|written| self.margins.entries.extend(written)));
+                candidates.push(candidate);
+            }
+            outcomes.end.map_or(Ok(()), Err)?;
         }
 
         candidates.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(())
     }
 
-    /// Applies one candidate's plan, unless it is blocked or was only examined. Then closes the
-    /// journal entry that stops the sequence until it has moved by the margin.
-    async fn recover(&mut self, candidate: &mut Candidate) -> Result<(), Error> {
-        let is_blocked = candidate.plan().is_ok_and(|plan| plan.action == Action::Blocked);
-        if !candidate.is_included() || is_blocked {
-            return Ok(());
-        }
-
-        let Ok(proposal) = &mut candidate.proposal else { return Ok(()) };
-        proposal.apply(&self.catalog, &self.input).await?;
-
-        // A dropped sequence makes no reservations, so nothing else copies its evidence to the
-        // locations that lack it.
-        if let Ok(plan) = candidate.plan()
-            && plan.action == Action::Skip
-            && plan.evidence.is_dropped()
-        {
-            dropped::spread(&self.catalog, plan).await?;
-        }
-
-        // If the operator's margin was applied, write a closed entry even though none was open. A
-        // second run of the same command can then tell that its work is done.
-        let has_used_margin = candidate.options.margin > Some(0)
-            && candidate.plan().is_ok_and(|plan| plan.action.is_change());
-        let was_open = self.margins.is_open(&candidate.name);
-        if was_open || has_used_margin {
-            // Keep the tag of the recovery that last involved the sequence, or nil if none has.
-            let tag = self.margins.tag(&candidate.name).unwrap_or_default();
-            self.margins.close(&self.catalog, candidate, tag).await?;
-        }
-        Ok(())
-    }
-
     pub(super) async fn publish_all(&mut self) -> Result<(), Error> {
         let began = Instant::now();
-        let mut timeouts = Timeouts::default();
-        for candidate in &mut self.candidates {
-            let published = match &mut candidate.proposal {
-                Ok(Proposal::Row(plan)) => apply::publish(&self.catalog, plan).await,
-                Ok(Proposal::Keys(keys)) => keys.publish(&mut self.input.progress()).await,
-                Err(_) => Ok(()),
-            };
-            let outage = timeouts.check(published.as_ref().err());
-            candidate.keep_error(published);
-            outage?;
-
-            if let Ok(proposal) = &mut candidate.proposal {
-                proposal.plan_mut().blockers.retain(hides_evidence);
-            }
-        }
+        let mut candidates = std::mem::take(&mut self.candidates);
+        let published = self.run_step(&mut candidates, Step::Publish).await;
+        self.candidates = candidates;
+        published?;
 
         self.check_plans()?;
         self.announce_host().await?;
@@ -284,7 +269,7 @@ impl<I: Input> RecoveryRun<I> {
 async fn stop(
     catalog: &Catalog,
     candidate: &mut Candidate,
-    input: &impl Input,
+    on_progress: &mut Progress<'_>,
 ) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
     dropped::restore_decisions(catalog, plan).await?;
@@ -292,11 +277,12 @@ async fn stop(
     // Either answer moves the sequence past its tables. Until then, clients must not issue their
     // IDs, and the next run must find them even if it scans nothing.
     if matches!(plan.blockers[..], [Concern::Unanswered]) && plan.is_behind_table() {
-        return match &mut candidate.proposal {
-            Ok(Proposal::Keys(keys)) => keys.publish(&mut input.progress()).await,
-            Ok(Proposal::Row(plan)) => apply::publish_with_data(catalog, plan).await,
-            Err(_) => Ok(()),
-        };
+        match &mut candidate.proposal {
+            Ok(Proposal::Keys(keys)) => keys.publish(on_progress).await?,
+            Ok(Proposal::Row(plan)) => apply::publish_with_data(catalog, plan).await?,
+            Err(_) => {}
+        }
+        return Ok(());
     }
 
     let stays_behind = !plan.evidence.is_repairable()
@@ -312,6 +298,73 @@ async fn stop(
         parent::stop_keys(catalog, plan).await?;
     }
     Ok(())
+}
+
+/// Applies one candidate's plan, unless it is blocked or was only examined. Then closes the journal
+/// entry that stops the sequence until it has moved by the margin.
+async fn recover(
+    catalog: &Catalog,
+    candidate: &mut Candidate,
+    margins: &Margins,
+    on_progress: &mut Progress<'_>,
+) -> Result<Written, Error> {
+    let is_blocked = candidate.plan().is_ok_and(|plan| plan.action == Action::Blocked);
+    if !candidate.is_included() || is_blocked {
+        return Ok(None);
+    }
+
+    let Ok(proposal) = &mut candidate.proposal else { return Ok(None) };
+    proposal.apply(catalog, on_progress).await?;
+
+    // A dropped sequence makes no reservations, so nothing else copies its evidence to the
+    // locations that lack it.
+    if let Ok(plan) = candidate.plan()
+        && plan.action == Action::Skip
+        && plan.evidence.is_dropped()
+    {
+        dropped::spread(catalog, plan).await?;
+    }
+
+    // If the operator's margin was applied, write a closed entry even though none was open. A
+    // second run of the same command can then tell that its work is done.
+    let has_used_margin = candidate.options.margin > Some(0)
+        && candidate.plan().is_ok_and(|plan| plan.action.is_change());
+    let was_open = margins.is_open(&candidate.name);
+    if was_open || has_used_margin {
+        // Keep the tag of the recovery that last involved the sequence, or nil if none has.
+        let tag = margins.tag(&candidate.name).unwrap_or_default();
+        return margins::close(catalog, candidate, tag).await;
+    }
+    Ok(None)
+}
+
+/// Copies this host's evidence of a candidate's lost writes to the store.
+async fn publish(
+    catalog: &Catalog,
+    candidate: &mut Candidate,
+    on_progress: &mut Progress<'_>,
+) -> Result<(), Error> {
+    let Ok(proposal) = &mut candidate.proposal else { return Ok(()) };
+    match proposal {
+        Proposal::Row(plan) => apply::publish(catalog, plan).await?,
+        Proposal::Keys(keys) => keys.publish(on_progress).await?,
+    }
+    proposal.plan_mut().blockers.retain(hides_evidence);
+    Ok(())
+}
+
+/// Fails if the row of a recovered sequence no longer has its target.
+async fn check_kept(catalog: Catalog, plan: &Plan) -> Result<(), Error> {
+    let Some(Target { value, definition, .. }) = plan.target else { return Ok(()) };
+    let is_kept = match catalog.get(&plan.evidence.name).await {
+        Ok(found) => {
+            found.retired == plan.stays_dropped
+                && !definition.is_beyond(value, found.timestamp.value)
+        }
+        Err(Error::NotFound { .. }) => false,
+        Err(error) => return Err(error.after_change()),
+    };
+    if is_kept { Ok(()) } else { Err(disk::not_on_disk(&catalog)) }
 }
 
 fn not_notified(error: Error) -> Error {

@@ -5,6 +5,7 @@ use super::input::Input;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::recovery::ext::CatalogExt as _;
+use crate::recovery::keys::Progress;
 use crate::recovery::{Concern, KeyRecovery, KeyValues, Plan, RecoveryOptions, Source};
 use crate::values::{Key, SequenceName};
 
@@ -18,42 +19,43 @@ pub(super) struct Candidate {
 }
 
 #[derive(Debug)]
-pub(crate) enum Proposal {
+pub(super) enum Proposal {
     Row(Box<Plan>),
     Keys(Box<KeyRecovery>),
 }
 
 impl Proposal {
-    /// Gathers the evidence for a sequence. The outer error comes from `input`.
-    pub(crate) async fn gather(
+    /// Completes a `plan` with the evidence from `input`, from which the outer error comes. For a
+    /// per-key sequence, [`compare_keys`] must follow.
+    pub(super) async fn gather(
         catalog: &Catalog,
-        name: &SequenceName,
+        mut plan: Plan,
         options: &RecoveryOptions,
         input: &mut impl Input,
     ) -> Result<Result<Self, Error>, Error> {
-        let mut plan = match Self::plan_row(catalog, name, options, input).await {
-            Ok(plan) => plan,
-            Err(error) => return Ok(Err(error)),
-        };
+        if let Err(error) = data::add(catalog, &mut plan, options, input).await {
+            return Ok(Err(error));
+        }
         let evidence = &mut plan.evidence;
         let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
             return Ok(Ok(Self::Row(Box::new(plan))));
         };
 
         let mut values = KeyValues::new(definition)?;
-        evidence.add(input.keys(name, &mut values)?);
+        let found = input.keys(&evidence.name, &mut values)?;
+        evidence.add(found);
         let keys =
             KeyRecovery::new(catalog.clone(), plan, options, values, &mut input.progress()).await;
         Ok(keys.map(|keys| Self::Keys(Box::new(keys))))
     }
 
-    async fn plan_row(
+    /// Plans from the evidence that the store and the watermarks have for a sequence's own row.
+    pub(super) async fn plan_row(
         catalog: &Catalog,
         name: &SequenceName,
         options: &RecoveryOptions,
-        input: &mut impl Input,
     ) -> Result<Plan, Error> {
-        let mut plan = catalog.plan_recovery(name, options).await?;
+        let plan = catalog.plan_recovery(name, options).await?;
 
         // A key that has no row must not be restored as an ordinary sequence. The watermarks of
         // other tables may yet show that the name belongs to a dropped one.
@@ -68,24 +70,22 @@ impl Proposal {
         {
             return Err(Error::IsKey { name: name.clone() });
         }
-
-        data::add(catalog, &mut plan, options, input).await?;
         Ok(plan)
     }
 
     /// Moves the row or the keys as planned.
-    pub(crate) async fn apply(
+    pub(super) async fn apply(
         &mut self,
         catalog: &Catalog,
-        input: &impl Input,
+        on_progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
         match self {
             Self::Row(plan) => catalog.recover(plan).await,
-            Self::Keys(keys) => keys.apply(&mut input.progress()).await,
+            Self::Keys(keys) => keys.apply(on_progress).await,
         }
     }
 
-    pub(crate) fn plan(&self) -> &Plan {
+    pub(super) fn plan(&self) -> &Plan {
         match self {
             Self::Row(plan) => plan,
             Self::Keys(keys) => keys.plan(),
@@ -141,7 +141,7 @@ impl Candidate {
     }
 
     /// Plans again from the same evidence, after the options have changed.
-    pub(super) async fn revise(&mut self, input: &impl Input) {
+    async fn revise(&mut self, input: &impl Input) {
         let revised = match &mut self.proposal {
             Ok(Proposal::Row(plan)) => {
                 **plan = Plan::new(plan.evidence.clone(), None, &self.options);
@@ -153,10 +153,45 @@ impl Candidate {
         self.keep_error(revised);
     }
 
+    fn keys(&mut self) -> Option<&mut KeyRecovery> {
+        match &mut self.proposal {
+            Ok(Proposal::Keys(keys)) => Some(keys),
+            _ => None,
+        }
+    }
+
+    pub(super) fn has_keys(&self) -> bool {
+        matches!(self.proposal, Ok(Proposal::Keys(_)))
+    }
+
     /// Replaces the proposal with the error in `result`, if there is one.
     pub(super) fn keep_error(&mut self, result: Result<(), Error>) {
         if let Err(error) = result {
             self.proposal = Err(error);
         }
+    }
+}
+
+/// Compares the keys of all per-key `candidates` with their evidence, in one scan of the store.
+pub(super) async fn compare_keys(candidates: &mut [Candidate], input: &impl Input) {
+    let recoveries = candidates.iter_mut().filter_map(Candidate::keys).collect();
+    let compared = KeyRecovery::compare(recoveries, &mut input.progress()).await;
+    for candidate in candidates.iter_mut().filter(|candidate| candidate.has_keys()) {
+        candidate.keep_error(compared.clone());
+    }
+}
+
+/// Plans all `candidates` again with their current options. Those that are in doubt share one scan
+/// of the store for their keys.
+pub(super) async fn revise(candidates: &mut [Candidate], input: &impl Input) {
+    let in_doubt = candidates.iter_mut().filter(|candidate| candidate.options.is_in_doubt);
+    let recoveries = in_doubt.filter_map(Candidate::keys).collect();
+    let added = KeyRecovery::add_all_keys(recoveries, &mut input.progress()).await;
+
+    for candidate in candidates {
+        if candidate.has_keys() && candidate.options.is_in_doubt {
+            candidate.keep_error(added.clone());
+        }
+        candidate.revise(input).await;
     }
 }

@@ -7,7 +7,7 @@
 //! whether it is. The *margin* is the number of IDs to leave out beyond it. A *candidate* is a
 //! sequence that the run has examined.
 
-use super::candidate::Candidate;
+use super::candidate::{self, Candidate};
 use super::{Input, RecoveryRun};
 use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Concern, Plan};
@@ -55,8 +55,8 @@ impl<I: Input> RecoveryRun<I> {
                 // The watermark store has every reservation, so spare this strict sequence a gap.
                 candidate.options.completeness = Complete;
             }
-            candidate.revise(&self.input).await;
         }
+        candidate::revise(&mut candidates, &self.input).await;
         self.candidates = candidates;
 
         self.qualify_plans();

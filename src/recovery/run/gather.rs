@@ -8,8 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::candidate::Candidate;
-use super::{Input, Proposal, RecoveryRun, Timeouts};
+use super::candidate::{self, Candidate};
+use super::{Input, Proposal, RecoveryRun};
+use crate::catalog::Batch;
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
 use crate::protocol::pacing::MARGIN_IDS;
@@ -164,7 +165,7 @@ impl<I: Input> RecoveryRun<I> {
         inventory: &Inventory,
         tables: Tables,
     ) -> Result<(), Error> {
-        let mut timeouts = Timeouts::default();
+        let mut all_options = Vec::new();
         for name in names {
             let is_selected = selected.contains(name);
             let options = if is_selected { self.options.clone() } else { self.shared_options() };
@@ -176,25 +177,46 @@ impl<I: Input> RecoveryRun<I> {
             // `decide` settles later whether the sequence needs the margin. Starting with the
             // likely answer saves checking its keys twice.
             options.is_in_doubt = self.is_declared_in_doubt(name);
+            all_options.push(options);
+        }
 
-            let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
-            timeouts.check(proposal.as_ref().err())?;
+        let batch = Batch::new(&self.catalog);
+        let plans = batch
+            .run(names.iter().zip(&all_options), |catalog, (name, options)| async move {
+                Proposal::plan_row(&catalog, name, options).await
+            });
+        let plans = plans.await.all()?;
 
+        // The input serves one sequence at a time.
+        let mut examined = Vec::new();
+        for ((name, mut options), plan) in names.iter().zip(all_options).zip(plans) {
             // `self.margins` was listed from the store, which may have lost the start or the end of
             // an earlier recovery. The evidence has the latest entry of all locations, so prefer
             // that.
-            if let Ok(proposal) = &proposal
-                && let Some(entry) = proposal.plan().evidence.decisions().margin()
+            if let Ok(plan) = &plan
+                && let Some(entry) = plan.evidence.decisions().margin()
                 && (entry.is_open || self.margins.is_open(name))
             {
                 self.margins.entries.insert(name.clone(), entry);
-                options.is_in_doubt = self.is_declared_in_doubt(name);
             }
+            options.is_in_doubt = self.is_declared_in_doubt(name);
 
-            let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
+            let proposal = match plan {
+                Ok(plan) => {
+                    Proposal::gather(&self.catalog, plan, &options, &mut self.input).await?
+                }
+                Err(error) => Err(error),
+            };
+            let is_selected = selected.contains(name);
+            examined.push(Candidate { name: name.clone(), options, is_selected, proposal });
+        }
+        candidate::compare_keys(&mut examined, &self.input).await;
+        candidate::revise(&mut examined, &self.input).await;
+
+        for candidate in examined {
             // A sequence that stays in the store to which it was moved is behind that store's
             // backup, although it has lost nothing.
-            if candidate.stays_in_target() && !self.margins.is_open(name) {
+            if candidate.stays_in_target() && !self.margins.is_open(&candidate.name) {
                 continue;
             }
             self.has_new_loss |= self.proves_new_loss(&candidate);
@@ -226,13 +248,13 @@ impl<I: Input> RecoveryRun<I> {
             return Ok(Asked::Nobody);
         }
 
-        for name in names {
-            match self.catalog.request_evidence(name).await {
-                // Without notices, no server follows the store.
-                Err(Error::Refused { .. }) => return Ok(Asked::Nobody),
-                result => result?,
-            }
-        }
+        let requests = Batch::new(&self.catalog)
+            .try_run(names, |catalog, name| async move { catalog.request_evidence(name).await });
+        match requests.await {
+            // Without notices, no server follows the store.
+            Err(Error::Refused { .. }) => return Ok(Asked::Nobody),
+            result => result?,
+        };
         self.wait_for_servers().await;
         Ok(Asked::Servers)
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::candidate::Candidate;
-use crate::catalog::Catalog;
+use crate::catalog::{Batch, Catalog};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind};
 use crate::recovery::apply::{Ending, end_stop};
@@ -92,44 +92,44 @@ impl Margins {
         }
     }
 
-    /// Stops a sequence until it has moved by the margin.
+    /// Stops sequences until they have moved by the margin.
     pub(super) async fn open(
         &mut self,
         catalog: &Catalog,
-        candidate: &Candidate,
+        candidates: Vec<&Candidate>,
         tag: Uuid,
     ) -> Result<(), Error> {
-        let catalog = catalog.for_recovery();
-        let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
-        let opened = catalog.with_journal(|journal| {
-            let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
-            journal.open(Kind::Margin, &candidate.name, tag)
+        let opened = Batch::new(catalog).try_run(candidates, |catalog, candidate| async move {
+            let catalog = catalog.for_recovery();
+            let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
+            let opened = catalog.with_journal(|journal| {
+                let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
+                journal.open(Kind::Margin, &candidate.name, tag)
+            });
+            accept(candidate, opened.await.map(Some))
         });
-        self.update(candidate, opened.await.map(Some))
-    }
-
-    /// Records that a sequence no longer needs the margin.
-    pub(super) async fn close(
-        &mut self,
-        catalog: &Catalog,
-        candidate: &Candidate,
-        tag: Uuid,
-    ) -> Result<(), Error> {
-        let plan = candidate.plan().map_err(Error::clone)?;
-        self.update(candidate, end_stop(catalog, plan, Ending::AfterMargin(tag)).await)
-    }
-
-    /// Remembers the entry that was `written` for a sequence.
-    fn update(
-        &mut self,
-        candidate: &Candidate,
-        written: Result<Option<Entry>, Error>,
-    ) -> Result<(), Error> {
-        match written {
-            Ok(entry) => self.entries.extend(entry.map(|entry| (candidate.name.clone(), entry))),
-            Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => {}
-            Err(error) => return Err(error),
-        }
+        self.entries.extend(opened.await?.into_iter().flatten());
         Ok(())
+    }
+}
+
+/// The entry that a sequence has got, if any.
+pub(super) type Written = Option<(SequenceName, Entry)>;
+
+/// Records that a sequence no longer needs the margin.
+pub(super) async fn close(
+    catalog: &Catalog,
+    candidate: &Candidate,
+    tag: Uuid,
+) -> Result<Written, Error> {
+    let plan = candidate.plan().map_err(Error::clone)?;
+    accept(candidate, end_stop(catalog, plan, Ending::AfterMargin(tag)).await)
+}
+
+/// Disregards a refusal to write an entry, if the operator accepts unreadable sources.
+fn accept(candidate: &Candidate, written: Result<Option<Entry>, Error>) -> Result<Written, Error> {
+    match written {
+        Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => Ok(None),
+        written => Ok(written?.map(|entry| (candidate.name.clone(), entry))),
     }
 }

@@ -20,8 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::candidate::Candidate;
-pub(crate) use self::candidate::Proposal;
+use self::candidate::{Candidate, Proposal};
 pub(super) use self::gather::Servers;
 pub use self::hosts::Host;
 pub use self::input::Input;
@@ -239,27 +238,6 @@ impl<I: Input> RecoveryRun<I> {
         self.has_new_loss = false;
         self.is_unanswered = false;
         self.lost_protection = None;
-        Ok(())
-    }
-}
-
-/// Tells an outage of the store from a problem with one sequence.
-#[derive(Default)]
-struct Timeouts {
-    consecutive: usize,
-}
-
-impl Timeouts {
-    /// After this many sequences in a row time out, each of the others would only wait as long.
-    const MAX: usize = 2;
-
-    /// Fails if `error`, the result of the next sequence, shows the store to be unavailable.
-    fn check(&mut self, error: Option<&Error>) -> Result<(), Error> {
-        match error.filter(|error| error.is_transient()) {
-            Some(error) if self.consecutive + 1 >= Self::MAX => return Err(error.clone()),
-            Some(_) => self.consecutive += 1,
-            None => self.consecutive = 0,
-        }
         Ok(())
     }
 }

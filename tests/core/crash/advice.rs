@@ -54,8 +54,8 @@ async fn create_many(site: &Arc<Site>) -> Result<Vec<SequenceName>, Error> {
     let names: Vec<_> = (0..100).map(|number| format!("s{number}").parse().unwrap()).collect();
     let creation =
         Creation { definition: Definition::default(), is_per_key: false, may_exist: false };
-    creation.create_all(&Catalog::new(&connect(site)), &names).await?;
-    Ok(names)
+    let (_, failure) = creation.create_all(&Catalog::new(&connect(site)), &names).await?.split();
+    failure.map_or(Ok(names), Err)
 }
 
 #[tokio::test(start_paused = true)]

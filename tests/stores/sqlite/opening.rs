@@ -22,7 +22,7 @@ async fn writes_survive_reopening() {
     assert_eq!(read(&store).await.unwrap(), Some(row));
 }
 
-/// Checks the format documented in docs/design.md (S16).
+/// Checks the format documented in docs/formats.md.
 #[tokio::test]
 async fn file_has_the_documented_format() {
     let (_directory, store) = crate::new_file().await;
