@@ -8,6 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
+
 use super::candidate::{self, Candidate};
 use super::{Input, Proposal, RecoveryRun};
 use crate::catalog::Batch;
@@ -22,6 +24,8 @@ use crate::values::SequenceName;
 
 /// The time within which a running server reacts to a notice (S20).
 const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
+/// How many times longer a server may take to act on a request for evidence than that took to post.
+const CHECK_TIME_PER_REQUEST: u32 = 2;
 
 /// Whether a run asks running servers to publish their evidence, which takes writes and a wait.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -248,6 +252,7 @@ impl<I: Input> RecoveryRun<I> {
             return Ok(Asked::Nobody);
         }
 
+        let began = Instant::now();
         let requests = Batch::new(&self.catalog)
             .try_run(names, |catalog, name| async move { catalog.request_evidence(name).await });
         match requests.await {
@@ -255,6 +260,9 @@ impl<I: Input> RecoveryRun<I> {
             Err(Error::Refused { .. }) => return Ok(Asked::Nobody),
             result => result?,
         };
+
+        // A server takes longer to check many sequences than it has taken to ask for that.
+        sleep(CHECK_TIME_PER_REQUEST * began.elapsed()).await;
         self.wait_for_servers().await;
         Ok(Asked::Servers)
     }
@@ -263,7 +271,7 @@ impl<I: Input> RecoveryRun<I> {
         let delay = self.server_delay();
         if !delay.is_zero() {
             self.input.waiting(delay);
-            tokio::time::sleep(delay).await;
+            sleep(delay).await;
         }
     }
 
