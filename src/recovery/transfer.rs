@@ -261,12 +261,12 @@ impl<I: Input> Transfer<I> {
         arrivals.await?;
 
         let copies = Batch::new(target).try_run(&mut per_key, |target, sequence| async move {
-            copy_row(source, &target, sequence).await
+            let (row, values) = copy_row(source, &target, sequence).await?;
+            Ok((row, values.ok_or_else(|| changed(&sequence.name))?))
         });
-        let (rows, values): (Vec<_>, Vec<_>) = copies.await?.into_iter().unzip();
-        let mut values = Vec::from_iter(values.into_iter().flatten());
-        let copied: Vec<_> = per_key.iter().map(|sequence| &**sequence).collect();
-        read_keys(source, &copied, &mut values, &mut self.recovery.input().progress()).await?;
+        let (rows, mut values): (Vec<_>, Vec<_>) = copies.await?.into_iter().unzip();
+        let parents: Vec<_> = per_key.iter().map(|sequence| &**sequence).collect();
+        read_keys(source, &parents, &mut values, &mut self.recovery.input().progress()).await?;
 
         for ((sequence, row), mut values) in per_key.into_iter().zip(rows).zip(values) {
             let keys = target.keys_unchecked(&sequence.name, row.definition()).await?;

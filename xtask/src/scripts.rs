@@ -43,7 +43,7 @@ pub(crate) enum Bench {
     Availability(Arguments),
     /// Compare with other generators, or with Redis and PostgreSQL (LSEQ generators|servers)
     Compare(Arguments),
-    /// Time each command and interface at two sizes (LSEQ [CASE...]); requires LSEQ_TEST_CASSANDRA
+    /// Time each command and interface at two sizes (LSEQ [CASE...]); requires a test cluster
     Product(Arguments),
     /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
     Java(Arguments),

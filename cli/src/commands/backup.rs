@@ -147,7 +147,7 @@ fn write(
     context: &Context,
     output: &mut dyn Write,
 ) -> anyhow::Result<u64> {
-    let mut stored_keys = read_keys(connection, sequences, Console(context.printer))?.into_iter();
+    let mut stored_keys = read_keys(connection, sequences, context)?.into_iter();
     let mut writer = Writer::new(BufWriter::new(output), connection.store.location())?;
     let store_tag = connection.wait(admin::store_tag(&connection.catalog()))?.to_string();
 
@@ -174,7 +174,7 @@ fn write(
 fn read_keys(
     connection: &Connection,
     sequences: &[Saved],
-    console: Console,
+    context: &Context,
 ) -> anyhow::Result<Vec<KeyValues>> {
     let parents = sequences.iter().map(|saved| &saved.info).filter(|info| info.per_key);
     let mut values = Vec::new();
@@ -184,7 +184,7 @@ fn read_keys(
         keys.push(target::read_keys(connection, parent)?);
     }
     let scanned = values.iter_mut().zip(&keys).collect();
-    connection.wait(KeyValues::add_stored(scanned, &mut console.progress()))?;
+    connection.wait(KeyValues::add_stored(scanned, &mut Console(context.printer).progress()))?;
 
     for (parent, values) in parents.zip(&values) {
         if let Some(problem) = values.corrupt() {
