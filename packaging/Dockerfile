@@ -1,4 +1,4 @@
-# docker build -f packaging/Dockerfile -t lseq:0.1.9 .
+# docker build -f packaging/Dockerfile -t lseq:0.2.0 .
 # The compiler that the workflows test; see "Compiler bugs" in verification/README.md.
 FROM rust:1.95.0-slim-trixie AS build
 WORKDIR /src

@@ -17,7 +17,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: init
-          image: lseq:0.1.9
+          image: lseq:0.2.0
           args:
             # A new store gets `independent` with LSEQ_WATERMARK_STORE, otherwise `skip-ahead`.
             - init

@@ -33,7 +33,7 @@ spec:
             matchLabels: {app: lseq}
       containers:
         - name: lseq
-          image: lseq:0.1.9
+          image: lseq:0.2.0
           args:
             - serve
             # Keep enough IDs in memory for a database outage of this length. A restart burns them.

@@ -4,7 +4,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq</artifactId>
-  <version>0.1.9</version>
+  <version>0.2.0</version>
 
   <name>lamport-seq</name>
   <description>Unique integer IDs from lseq serve</description>

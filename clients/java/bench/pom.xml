@@ -5,7 +5,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq-bench</artifactId>
-  <version>0.1.9</version>
+  <version>0.2.0</version>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>

@@ -18,7 +18,7 @@
     <dependency>
       <groupId>io.github.lamport-seq</groupId>
       <artifactId>lamport-seq-spring-boot-starter</artifactId>
-      <version>0.1.9</version>
+      <version>0.2.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -87,7 +87,7 @@
     <dependency>
       <groupId>io.github.lamport-seq</groupId>
       <artifactId>lamport-seq</artifactId>
-      <version>0.1.9</version>
+      <version>0.2.0</version>
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>

@@ -4,7 +4,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq-spring-boot-starter</artifactId>
-  <version>0.1.9</version>
+  <version>0.2.0</version>
 
   <name>lamport-seq-spring-boot-starter</name>
   <description>Keys from lseq serve for Spring Boot, Hibernate and Spring Data Cassandra</description>
