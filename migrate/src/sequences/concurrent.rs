@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::__private::admin::Batch;
-use lamport_seq::{Catalog, Error};
+use lamport_seq::{Catalog, Error, SequenceName};
 
-use super::Sequences;
+use super::{STORE_UNAVAILABLE, Sequences};
+use crate::error::Problem;
 use crate::source::Progress;
 
 /// Returns the results in order. The calls share one wait for a cluster's disks.
@@ -34,4 +35,16 @@ where
         }
     });
     Box::pin(async { outcomes.await.results })
+}
+
+/// Turns each failed or skipped call into a problem of its sequence.
+pub(super) fn with_names<T>(
+    names: &[SequenceName],
+    results: Vec<Option<Result<T, Error>>>,
+) -> Vec<Result<T, Problem>> {
+    let located = names.iter().zip(results).map(|(name, result)| {
+        let result = result.ok_or_else(|| Problem::new(name, STORE_UNAVAILABLE))?;
+        result.map_err(|error| Problem::from_store(name, &error))
+    });
+    located.collect()
 }

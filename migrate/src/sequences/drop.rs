@@ -4,8 +4,8 @@ use lamport_seq::__private::StoreHandleExt as _;
 use lamport_seq::recovery::Declaration;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName, StopCause, StoreHandle};
 
-use super::concurrent::run_concurrently;
-use super::{STORE_UNAVAILABLE, Sequences};
+use super::Sequences;
+use super::concurrent::{run_concurrently, with_names};
 use crate::error::Problem;
 
 impl Sequences {
@@ -48,15 +48,4 @@ async fn finish_drop(
         // The next read reports any other error.
         _ => Ok(()),
     }
-}
-
-fn with_names<T>(
-    names: &[SequenceName],
-    results: Vec<Option<Result<T, Error>>>,
-) -> Vec<Result<T, Problem>> {
-    let located = names.iter().zip(results).map(|(name, result)| {
-        let result = result.ok_or_else(|| Problem::new(name, STORE_UNAVAILABLE))?;
-        result.map_err(|error| Problem::from_store(name, &error))
-    });
-    located.collect()
 }

@@ -7,15 +7,17 @@ mod place;
 mod stored;
 mod target;
 
-use lamport_seq::__private::StoreHandleExt as _;
-use lamport_seq::{Catalog, Error, StoreHandle};
+use lamport_seq::__private::recovery::Evidence;
+use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _};
+use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 
-use self::concurrent::run_concurrently;
+use self::concurrent::{run_concurrently, with_names};
 pub(crate) use self::ownership::{SeedResult, check_ownership};
 pub use self::place::Placed;
 pub(crate) use self::place::{Placement, PriorState, WriteMode, check_definition, suits};
 pub(crate) use self::stored::{StoredSequence, is_unused};
 pub use self::target::{Target, Targeted, verify_targets};
+use crate::error::Problem;
 use crate::plan::Planned;
 use crate::source::SourceOptions;
 
@@ -66,6 +68,13 @@ impl Sequences {
             async move { StoredSequence::get(&catalog, &name).await }
         };
         run_concurrently(self, planned, call).await
+    }
+
+    /// Reads all that is known about each sequence's reservations.
+    pub(crate) async fn evidence(&self, names: &[SequenceName]) -> Vec<Result<Evidence, Problem>> {
+        let call =
+            |catalog: Catalog, name: SequenceName| async move { catalog.evidence(&name).await };
+        with_names(names, run_concurrently(self, names.iter().cloned(), call).await)
     }
 }
 

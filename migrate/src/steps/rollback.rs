@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use lamport_seq::__private::recovery::Observation;
-use lamport_seq::__private::{CatalogExt as _, Suggestion};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::recovery::{Evidence, Observation};
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_ranges, check_sharding};
@@ -19,7 +19,7 @@ use super::{Change, Report};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::dependents;
-use crate::sequences::{Sequences, StoredSequence, is_unused};
+use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, is_unused};
 use crate::source::{Database, Source};
 use crate::supply::Fence;
 
@@ -102,8 +102,14 @@ async fn prepare_stage(
     change: Change,
     report: &mut Report<Returned>,
 ) -> Vec<Ready> {
+    // The store is read for all entries at once. Each shard has only one connection.
+    let planned = stage.iter().map(|(entry, _)| &plan.sequences[*entry]);
+    let names: Vec<_> = planned.clone().map(|planned| planned.name.clone()).collect();
+    let lookups = sequences.lookup(planned).await;
+    let readings = lookups.into_iter().zip(sequences.evidence(&names).await);
+
     let mut ready = Vec::new();
-    for (entry, dependent_entries) in stage {
+    for ((entry, dependent_entries), reading) in stage.into_iter().zip(readings) {
         if let Some(other) = first_active(plan, &dependent_entries, &report.done, sequences).await {
             let problem = format!(
                 "its counter may feed `{other}`, which has no other fence: roll that back \
@@ -113,7 +119,7 @@ async fn prepare_stage(
             continue;
         }
 
-        match prepare(plan, entry, shards, sequences, change).await {
+        match prepare(plan, entry, reading, shards, sequences, change).await {
             Ok(prepared) => ready.extend(prepared),
             Err(problem) => report.problems.push(problem),
         }
@@ -157,16 +163,15 @@ async fn first_active<'p>(
     done: &[Returned],
     sequences: &Sequences,
 ) -> Option<&'p SequenceName> {
-    for &planned in entries {
-        let is_inactive = done.iter().any(|returned| returned.sequence == planned.name)
-            || seeded_sequence(plan, planned, sequences)
-                .await
-                .is_ok_and(|stored| stored.is_none_or(|stored| stored.info.retired));
-        if !is_inactive {
-            return Some(&planned.name);
-        }
-    }
-    None
+    let is_done = |planned: &Planned| done.iter().any(|returned| returned.sequence == planned.name);
+    let others: Vec<_> = entries.iter().copied().filter(|planned| !is_done(planned)).collect();
+    let lookups = sequences.lookup(others.iter().copied()).await;
+
+    others.into_iter().zip(lookups).find_map(|(planned, lookup)| {
+        let is_inactive = seeded_sequence(plan, planned, lookup, sequences)
+            .is_ok_and(|stored| stored.is_none_or(|stored| stored.info.retired));
+        (!is_inactive).then_some(&planned.name)
+    })
 }
 
 /// An entry that every shard can resume.
@@ -181,15 +186,18 @@ struct Ready {
 async fn prepare(
     plan: &Plan,
     entry: usize,
+    (lookup, evidence): (Lookup, Result<Evidence, Problem>),
     shards: &mut [Shard<'_>],
     sequences: &Sequences,
     change: Change,
 ) -> Result<Option<Ready>, Problem> {
     let planned = &plan.sequences[entry];
-    let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
+    let Some(stored) = seeded_sequence(plan, planned, lookup, sequences)? else { return Ok(None) };
     let name = &planned.name;
+    check_ranges(plan, planned, stored.info.timestamp.value)
+        .map_err(|why| Problem::new(name, why))?;
     // If the store has lost writes, resuming after the sequence's value would repeat IDs.
-    check_evidence(plan, planned, &stored.info, sequences).await?;
+    check_evidence(plan, name, &evidence?)?;
 
     // Do not drop the sequence unless every shard can resume. How the shards divide the IDs is
     // checked only if their counters have target IDs to pass.
@@ -271,17 +279,7 @@ fn not_resumed(plan: &Plan, info: &SequenceInfo, problem: EntryError) -> Problem
 
 /// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation
 /// records. Those are optional, so a failure to read them is ignored.
-async fn check_evidence(
-    plan: &Plan,
-    planned: &Planned,
-    info: &SequenceInfo,
-    sequences: &Sequences,
-) -> Result<(), Problem> {
-    let name = &planned.name;
-    check_ranges(plan, planned, info.timestamp.value).map_err(|why| Problem::new(name, why))?;
-
-    let evidence = sequences.catalog().evidence(name).await;
-    let evidence = evidence.map_err(|error| Problem::from_store(name, &error))?;
+fn check_evidence(plan: &Plan, name: &SequenceName, evidence: &Evidence) -> Result<(), Problem> {
     if evidence.was_moved {
         let problem = "the sequence was moved to another store, which has issued its IDs since; use \
             that store, and set `store` under [seeded] to its URL";
@@ -347,14 +345,14 @@ async fn last_used_id(
     Ok(reading.furthest(planned.direction()))
 }
 
-/// Reads the sequence and checks that this plan seeded it. Returns `None` if the plan never tried
-/// to create it.
-async fn seeded_sequence(
+/// Checks that this plan seeded the sequence. Returns `None` if the plan never tried to create it.
+fn seeded_sequence(
     plan: &Plan,
     planned: &Planned,
+    lookup: Lookup,
     sequences: &Sequences,
 ) -> Result<Option<StoredSequence>, Problem> {
-    let stored = match StoredSequence::get(&sequences.catalog(), &planned.name).await {
+    let stored = match lookup.ok_or_else(|| Problem::new(&planned.name, STORE_UNAVAILABLE))? {
         Err(StoreError::NotFound { .. }) if plan.is_untouched(planned) => return Ok(None),
         // Absence does not prove that no IDs were issued: this may be the wrong store.
         Err(StoreError::NotFound { .. }) => None,

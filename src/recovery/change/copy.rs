@@ -45,10 +45,19 @@ pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<()
     // scopes of the journal entries and of the keys follow. Read each sequence by name, because a
     // recreated one has several watermarks, of which a scan may return only one.
     let root = &identity.scope;
-    let mut scopes = BTreeSet::from(decision_scopes(identity.instance));
-    for name in &catalog.retry(&|until| from.list_watermarks(root, until)).await? {
-        for found in catalog.retry(&|until| from.read_watermarks(root, name, until)).await? {
+    let names = catalog.retry(&|until| from.list_watermarks(root, until)).await?;
+    let copies = names.iter().map(|name| async move {
+        let watermarks = catalog.retry(&|until| from.read_watermarks(root, name, until)).await?;
+        for &found in &watermarks {
             catalog.retry(&|until| to.raise_watermark(root, name, found, until)).await?;
+        }
+        Ok::<_, Error>(watermarks)
+    });
+    let copied = try_join_limited(CONCURRENCY, Vec::from_iter(copies)).await?;
+
+    let mut scopes = BTreeSet::from(decision_scopes(identity.instance));
+    for (name, watermarks) in names.iter().zip(copied) {
+        for found in watermarks {
             scopes.extend(decision_scopes(found.instance));
             scopes.insert(found.row.is_per_key().then(|| key_scope(root, found.instance, name)));
         }

@@ -14,7 +14,7 @@ use super::copy::copy_evidence;
 use super::plan::{ChangeStep, Database, Former, Recorded, Side, plan};
 use crate::catalog::admission::{self, Admission};
 use crate::catalog::protection::watch_nodes;
-use crate::catalog::{Catalog, inventory};
+use crate::catalog::{Batch, Catalog, inventory};
 use crate::claim::reconcile::{Reconciled, reconcile_into};
 use crate::error::Error;
 use crate::evidence::{
@@ -364,9 +364,9 @@ impl Driver {
     async fn stop_if_restored(&mut self) -> Result<(), Error> {
         if !self.has_heartbeat().await? {
             self.has_lost_writes = true;
-            for name in inventory::created_names(&self.new).await? {
-                apply::stop(&self.new, &name).await?;
-            }
+            let names = inventory::created_names(&self.new).await?;
+            let stop = |catalog, name| async move { apply::stop(&catalog, &name).await };
+            Batch::new(&self.new).try_run(names, stop).await?;
         }
         Ok(())
     }
