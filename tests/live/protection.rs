@@ -19,7 +19,6 @@ use crate::support::{Keyspace, TIMEOUT};
 #[derive(Clone, Copy, PartialEq)]
 enum Forwards {
     Nothing,
-    /// As `examples/custom_store.rs` of 0.1.9 did.
     Watermarks,
     WatermarksAndCluster,
 }

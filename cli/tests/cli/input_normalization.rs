@@ -15,7 +15,7 @@ fn files(env: &TestEnv) -> Vec<String> {
     names
 }
 
-/// Regression: `sqlite:ids.db<CR>` from a CRLF environment file created a new store starting at 1.
+/// `sqlite:ids.db<CR>` from a CRLF environment file would name a new store that starts at 1.
 #[test]
 fn invisible_url_suffix_never_creates_a_store() {
     let alloc = ["alloc", "orders", "--create"];
@@ -120,7 +120,7 @@ fn existing_lookalike_names_remain_usable() {
     }
 }
 
-/// Regression: IDs were silently issued from the default store.
+/// The IDs would otherwise come from the default store.
 #[test]
 fn configuration_without_a_store_is_an_error() {
     let env = TestEnv::bare();
@@ -185,7 +185,6 @@ fn configuration_errors_show_invisible_characters() {
     env.fails(2, why, &["list", "--config", "lseq.toml"]);
 }
 
-/// Regression: these URLs were rejected with misleading errors.
 #[test]
 fn cluster_urls_accept_common_variations() {
     for url in [

@@ -32,7 +32,7 @@ fn json_flag_applies_to_logs() {
     }
 }
 
-/// Regression: a name with invisible characters looked identical to `orders`.
+/// A name with invisible characters would look identical to `orders`.
 #[test]
 fn invisible_characters_are_escaped_except_in_json() {
     let env = TestEnv::embedded();

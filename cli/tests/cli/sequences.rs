@@ -223,7 +223,7 @@ fn status_warns_of_exhaustion() {
     env.fails(1, used_up, &["status", "few", "--fail-above", "99"]);
 }
 
-/// Regression: the hint suggested `lseq alter --max N` when no larger N existed.
+/// `lseq alter --max N` cannot help if there is no larger N.
 #[test]
 fn no_widening_hint_at_the_bigint_limit() {
     let env = TestEnv::embedded();

@@ -207,7 +207,7 @@ fn password_sources_are_validated() {
     embedded.ok(&["create", "orders"]);
 }
 
-/// Regression: reading a pipe with no writer blocked forever.
+/// Reading a pipe with no writer would block forever.
 #[cfg(unix)]
 #[test]
 #[ignore = "real-time: depends on a short timeout"]

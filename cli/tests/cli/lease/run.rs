@@ -35,7 +35,7 @@ fn command_does_not_inherit_our_passwords() {
     assert_eq!(passwords, ["LSEQ_PASSWORD_FILE=file", "PGPASSWORD=for-the-command"]);
 }
 
-/// Regression: two hosts without `LSEQ_STORE` in their crontabs each acquired a local lease.
+/// Two hosts without `LSEQ_STORE` in their crontabs would each acquire a local lease.
 #[test]
 fn rejects_the_default_store() {
     let env = ready().without("LSEQ_STORE");

@@ -53,7 +53,7 @@ fn sigterm_while_waiting_runs_nothing() {
     assert!(!env.path("b").exists());
 }
 
-/// Regression: Ctrl-C had no effect until the cluster responded.
+/// Ctrl-C must not wait for the cluster to respond.
 #[test]
 fn signals_interrupt_connecting() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -98,7 +98,7 @@ fn job_dies_with_lseq_even_without_the_guard() {
     signal(guard[0], Signal::KILL);
 }
 
-/// Regression: `pkill -USR1 lseq`, intended as a reload, silently killed the guard.
+/// `pkill -USR1 lseq`, intended as a reload, must not kill the guard.
 #[test]
 #[cfg(target_os = "linux")]
 fn guard_survives_catchable_signals() {
@@ -123,7 +123,7 @@ fn guard_survives_catchable_signals() {
     wait_until("both are dead", || !is_running(shell) && !is_running(program));
 }
 
-/// Regression: a command stopped for reading the terminal did not respond to Ctrl-C.
+/// A command that was stopped for reading the terminal must still respond to Ctrl-C.
 #[test]
 fn stopped_job_receives_sigint() {
     let env = ready();

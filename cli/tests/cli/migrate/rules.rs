@@ -269,7 +269,7 @@ fn sources_cutover_of_idle_tables_leaves_a_busy_one_open() {
     session.run("INSERT INTO idle DEFAULT VALUES").unwrap_err();
 }
 
-/// The guide of an earlier release advised one accepted entry for each table.
+/// Stored plans can have one accepted entry for each table.
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_accepted_key_that_a_counter_can_overtake_fails() {

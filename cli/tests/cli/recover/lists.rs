@@ -29,7 +29,7 @@ fn released_list_is_read_in_every_encoding() {
     }
 }
 
-/// Regression: the recovery skipped the sequence, and `--create` then started it again at 1.
+/// If the recovery skipped the sequence, `--create` would start it again at 1.
 #[test]
 fn sequence_listed_as_dropped_stays_dropped_until_it_is_revived() {
     let env = empty_store(RELEASED);
