@@ -87,10 +87,15 @@ impl<I: Input> RecoveryRun<I> {
             self.close_hosts().await?;
         }
 
-        let catalog = self.catalog.clone();
-        try_join(disk::await_sync(&catalog, began), self.await_skip()).await?;
+        self.await_disks(began).await?;
         self.restore_protection().await?;
-        self.margins.finish(&catalog).await.map_err(Error::after_change)
+        self.margins.finish(&self.catalog).await.map_err(Error::after_change)
+    }
+
+    /// S36: waits until the writes since `began` would survive a crash, under any protection.
+    pub(super) async fn await_disks(&mut self, began: Instant) -> Result<(), Error> {
+        let catalog = self.catalog.clone();
+        try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
     }
 
     /// Ends the remaining stops for a restore (S39): those of sequences that needed no change, and
@@ -136,7 +141,7 @@ impl<I: Input> RecoveryRun<I> {
     /// rows are on disk (S33). Fails if a crash has undone the recovery.
     ///
     /// The skip runs only after the recovery, because moving the rows earlier would hide a restore.
-    pub(super) async fn await_skip(&mut self) -> Result<(), Error> {
+    async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
         let is_unwatched = || catalog.store.protection().crash_recovery().is_none();
         let entered = match admission::enter_if_declared(&catalog).await {

@@ -3,6 +3,8 @@
 //! Such a store may have forgotten any number of sequences, so clients refuse to create or reserve
 //! from all of them. Only a recovery ends that, by writing the declaration again.
 
+use tokio::time::Instant;
+
 use super::{Input, RecoveryRun};
 use crate::error::Error;
 use crate::evidence::{Declaration, Journal, refused};
@@ -45,11 +47,13 @@ impl<I: Input> RecoveryRun<I> {
         let Some(protection) = self.lost_protection.filter(|_| !self.is_unanswered) else {
             return Ok(());
         };
+        let began = Instant::now();
         let catalog = self.catalog.for_recovery();
         let restored = catalog.with_journal(|journal| journal.restore_declaration(protection));
         restored.await.map_err(Error::after_change)?;
 
-        // The store has lost the nodes' start times too, without which a crash would go unnoticed.
-        self.await_skip().await
+        // With `skip-ahead`, this also records the nodes' start times again, without which a crash
+        // would go unnoticed.
+        self.await_disks(began).await
     }
 }

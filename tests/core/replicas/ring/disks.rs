@@ -3,6 +3,7 @@
 use test_support::assert_matches;
 
 use super::*;
+use crate::replicas::operator::Table;
 
 const ALL: [usize; 3] = [0, 1, 2];
 const NINE: [usize; 9] = [0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -175,4 +176,24 @@ async fn s25_a_client_that_has_seen_lost_skips_does_not_take_them_for_a_restore(
     sleep(2 * MINUTE).await;
     assert!(reserve(&sequences[0]).await.unwrap() > SKIP);
     assert_eq!(large.skips(&other).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s36_a_restored_declaration_survives_a_crash_under_any_protection() {
+    for protection in [Declaration::Skip { allows_keys: false }, Declaration::Off] {
+        let large = Large::declared(3, 3, protection).await;
+        let text = large.create_on(0, Definition::default()).await;
+        let host = MemoryStore::new();
+        let issued = alloc(large.cluster.connect_from(&host), &text).await.unwrap();
+        for table in Table::ALL {
+            large.cluster.truncate(table, Duration::ZERO).await;
+        }
+        large.sync_periodically();
+
+        let catalog = Catalog::new(&large.cluster.connect_from(&host));
+        let options = RecoveryOptions::default().complete(false);
+        RecoveryRun::new(&catalog, options).execute().await.unwrap();
+        large.crash(&ALL).await;
+        assert!(large.alloc(&text).await.unwrap() > issued, "{protection:?}");
+    }
 }

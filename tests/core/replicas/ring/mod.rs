@@ -47,13 +47,17 @@ struct Large {
 impl Large {
     /// Returns a store with `skip-ahead`.
     async fn start(nodes: usize, replicas: usize) -> Self {
+        Self::declared(nodes, replicas, Declaration::Skip { allows_keys: false }).await
+    }
+
+    async fn declared(nodes: usize, replicas: usize, protection: Declaration) -> Self {
         let cluster = Cluster::with_nodes(nodes);
         let disks = Arc::new(Mutex::new(vec![Tables::default(); nodes]));
         let large = Self { cluster, disks, order: Mutex::new((0..nodes).collect()), replicas };
         large.place_rows();
 
         let catalog = Catalog::new(&large.cluster.connect());
-        declare(&catalog, Declaration::Skip { allows_keys: false }).await.unwrap();
+        declare(&catalog, protection).await.unwrap();
         large.sync();
         large
     }
