@@ -100,7 +100,7 @@ impl Bench {
 }
 
 /// Checks the public crates. The version in `Cargo.toml` determines which changes are allowed, so a
-/// breaking change fails until that version announces it, as 0.2.0 does after 0.1.9.
+/// breaking change fails until that version announces it.
 fn semver() -> Command {
     let mut command = cargo::command(&["semver-checks", "--baseline-rev", LAST_COMMIT]);
     command.args(["--all-features", "--package=lamport-seq", "--package=lamport-seq-migrate"]);

@@ -102,7 +102,7 @@ pub(super) fn read_file(
 mod tests {
     use super::*;
 
-    /// Regression: a byte order mark was sent as part of the password.
+    /// A byte order mark is not part of the password.
     #[test]
     fn password_file_accepts_bom_crlf_and_utf16() {
         let dir = tempfile::tempdir().unwrap();
