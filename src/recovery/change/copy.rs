@@ -46,14 +46,14 @@ pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<()
     // recreated one has several watermarks, of which a scan may return only one.
     let root = &identity.scope;
     let names = catalog.retry(&|until| from.list_watermarks(root, until)).await?;
-    let copies = names.iter().map(|name| async move {
+    let jobs = names.iter().map(|name| async move {
         let watermarks = catalog.retry(&|until| from.read_watermarks(root, name, until)).await?;
         for &found in &watermarks {
             catalog.retry(&|until| to.raise_watermark(root, name, found, until)).await?;
         }
         Ok::<_, Error>(watermarks)
     });
-    let copied = try_join_limited(CONCURRENCY, Vec::from_iter(copies)).await?;
+    let copied = try_join_limited(CONCURRENCY, jobs.collect::<Vec<_>>()).await?;
 
     let mut scopes = BTreeSet::from(decision_scopes(identity.instance));
     for (name, watermarks) in names.iter().zip(copied) {

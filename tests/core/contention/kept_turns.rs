@@ -93,9 +93,9 @@ async fn clients_whose_calls_never_overlap_take_no_ticket() {
             sleep(Duration::from_secs(6)).await;
             client.next_id().await.unwrap();
         }
-        let last = Ticket { arrival: Duration::MAX, expiry: Duration::ZERO };
+        let newest = Ticket { arrival: Duration::MAX, expiry: Duration::ZERO };
         let list = store.0.waiting_list().unwrap();
-        list.read_earlier(clients[0].name(), last, 64, Instant::now() + RUN).await.unwrap().len()
+        list.read_earlier(clients[0].name(), newest, 64, Instant::now() + RUN).await.unwrap().len()
     };
 
     // Each client takes a ticket for its first reservation.

@@ -79,7 +79,7 @@ async fn a_batch_limits_its_jobs_and_ends_only_for_an_outage() {
 
     let some_fail = run(|job| job % 10 == 0).await.all().unwrap();
     let succeeded: Vec<_> = some_fail.into_iter().flatten().collect();
-    assert_eq!(succeeded, Vec::from_iter((0..SEQUENCES).filter(|job| job % 10 != 0)));
+    assert_eq!(succeeded, (0..SEQUENCES).filter(|job| job % 10 != 0).collect::<Vec<_>>());
 
     let began = Instant::now();
     let outage = run(|_| true).await;
