@@ -41,7 +41,7 @@ pub struct Returned {
 /// advanced and its fence removed. A new plan can recreate the sequences later.
 ///
 /// A sequence whose row is missing or behind any evidence is refused until it is
-/// [recovered](lamport_seq::Catalog::recover).
+/// recovered.
 ///
 /// # Errors
 ///
