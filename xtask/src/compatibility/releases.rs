@@ -16,14 +16,22 @@ use crate::cluster::{BackendOptions, ClusterSpec, Guard};
 use crate::tools::{self, Tool};
 use crate::{cargo, exec, interrupt, paths};
 
-/// The commits of the releases 0.1.0, 0.1.1 and so on.
-const COMMITS: &[&str] = &[
-    "2076d05", "ee61f33", "4e7dc60d", "cfbf7b04", "5983d948", "11581910", "1a50b7ff", "411c854b",
-    "02feff46", "cc780cf1",
+/// The version and the commit of each release, oldest first.
+const RELEASES: &[(&str, &str)] = &[
+    ("0.1.0", "2076d05"),
+    ("0.1.1", "ee61f33"),
+    ("0.1.2", "4e7dc60d"),
+    ("0.1.3", "cfbf7b04"),
+    ("0.1.4", "5983d948"),
+    ("0.1.5", "11581910"),
+    ("0.1.6", "1a50b7ff"),
+    ("0.1.7", "411c854b"),
+    ("0.1.8", "02feff46"),
+    ("0.1.9", "cc780cf1"),
 ];
 
 /// The commit of the last release.
-pub(crate) const LAST_COMMIT: &str = COMMITS[COMMITS.len() - 1];
+pub(crate) const LAST_COMMIT: &str = RELEASES[RELEASES.len() - 1].1;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -41,19 +49,20 @@ pub(crate) struct Options {
     cluster: BackendOptions,
 }
 
-/// A release, identified by the last number of its version.
+/// A release, identified by its position in [`RELEASES`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Release(usize);
 
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "0.1.{}", self.0)
+        let (version, _) = RELEASES[self.0];
+        f.write_str(version)
     }
 }
 
 impl Release {
     fn all() -> impl Iterator<Item = Self> {
-        (0..COMMITS.len()).map(Self)
+        (0..RELEASES.len()).map(Self)
     }
 
     fn parse(version: &str) -> anyhow::Result<Self> {
@@ -70,8 +79,9 @@ impl Release {
         let archive = directory().join("sources.tar");
         let sources = directory().join("sources");
         paths::make_empty(&sources)?;
+        let (_, commit) = RELEASES[self.0];
         let mut git = Command::new("git");
-        git.args(["archive", COMMITS[self.0], "--output"]).arg(&archive);
+        git.args(["archive", commit, "--output"]).arg(&archive);
         exec::run(git.current_dir(paths::workspace()), cargo::BUILD_TIMEOUT)?;
 
         // With their original times, the files would seem unchanged since the previous build.
