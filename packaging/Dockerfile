@@ -1,6 +1,6 @@
 # docker build -f packaging/Dockerfile -t lseq:0.2.0 .
 # The compiler that the workflows test; see "Compiler bugs" in verification/README.md.
-FROM rust:1.95.0-slim-trixie AS build
+FROM rust:1.100.1-slim-trixie AS build
 WORKDIR /src
 COPY . .
 RUN cargo install --locked --path cli --root /lseq

@@ -56,8 +56,8 @@
 //! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver, which
 //!   is re-exported as `store::cql::scylla`.
 //! - `tls`: TLS for the CQL store, using rustls.
-//! - `postgres` and `mysql`: a watermark store in PostgreSQL, and in MySQL or MariaDB. They need
-//!   Rust 1.94, and work beside sqlx 0.8 and 0.9. `sql` enables both.
+//! - `postgres` and `mysql`: a watermark store in PostgreSQL, and in MySQL or MariaDB. They work
+//!   beside sqlx 0.8 and 0.9. `sql` enables both.
 //! - `sqlite`: an embedded store for a single machine, and compact watermarks for keys on each host.
 //!   It links SQLite, and so conflicts with sqlx 0.8.
 //! - `testing`: an in-memory store and the store conformance suite. Enable it in `[dev-dependencies]`.

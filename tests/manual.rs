@@ -1,7 +1,5 @@
 //! Checks the manual's links, index and tutorial.
 
-#![expect(clippy::unwrap_used, reason = "tests panic on failure")]
-
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,7 +1,5 @@
 //! Runs the test vectors published in `cql/protocol.md`.
 
-#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
-
 use std::sync::Arc;
 
 use lamport_seq::__private::open_sequence;

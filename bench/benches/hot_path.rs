@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 use ferroid::generator::AtomicSnowflakeGenerator;
-use ferroid::time::MonotonicClock;
+use ferroid::time::CachedClock;
 use lamport_seq::{Client, Error, Sequence};
 use tokio::runtime::Builder;
 use uuid::{NoContext, Timestamp, Uuid};
@@ -155,7 +155,7 @@ mod layout {
 #[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn h_ferroid_snowflake(bencher: Bencher<'_, '_>) {
     let generator =
-        AtomicSnowflakeGenerator::<layout::Roomy, _>::new(0, MonotonicClock::<1>::default());
+        AtomicSnowflakeGenerator::<layout::Roomy, _>::new(0, CachedClock::<1>::default());
     bench(bencher, IDS, || generator.next_id(|_| std::thread::yield_now()));
 }
 

@@ -254,7 +254,7 @@ impl Shop {
 
 /// Returns whether a trigger has rejected the insert. The shop has no triggers of its own.
 fn is_fence(error: &rusqlite::Error) -> bool {
-    error.sqlite_error().is_some_and(|error| error.extended_code == SQLITE_CONSTRAINT_TRIGGER)
+    error.sqlite_extended_error_code() == Some(SQLITE_CONSTRAINT_TRIGGER)
 }
 
 #[tokio::test]

@@ -155,7 +155,7 @@ impl Problem {
 
 /// Formats an error of the store, followed by its cause and its hint.
 pub(crate) fn with_hint(error: &lamport_seq::Error) -> String {
-    let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+    let hint = error.hint().map_or_default(|hint| format!("; {hint}"));
     with_cause(error) + &hint
 }
 

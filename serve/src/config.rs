@@ -150,7 +150,7 @@ impl Config {
             return Err(invalid("the client memory limit is below the minimum of 1 MiB"));
         }
 
-        let timeouts = Duration::from_millis(1)..=Duration::from_secs(24 * 3600);
+        let timeouts = Duration::from_millis(1)..=Duration::from_hours(24);
         if self.idle_timeout.is_some_and(|timeout| !timeouts.contains(&timeout)) {
             return Err(invalid("the idle timeout must be between 1ms and 24h"));
         }

@@ -62,7 +62,7 @@ impl Charge {
         let more = bytes.saturating_sub(self.allowance) - self.charged;
         if more > 0 {
             let take = |available: usize| available.checked_sub(more);
-            let taken = self.budget.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
+            let taken = self.budget.0.try_update(Ordering::Relaxed, Ordering::Relaxed, take);
             taken.map_err(|_| OutOfMemory)?;
             self.charged += more;
         }

@@ -14,7 +14,7 @@ use crate::error::Error;
 const IDS: RangeInclusive<u64> = 1..=1_000_000;
 const CONNECTIONS: RangeInclusive<usize> = 1..=100_000;
 const THREADS: RangeInclusive<usize> = 0..=1024;
-const AHEAD: RangeInclusive<Duration> = Duration::from_secs(3)..=Duration::from_secs(24 * 3600);
+const AHEAD: RangeInclusive<Duration> = Duration::from_secs(3)..=Duration::from_hours(24);
 const WAITS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
 
 /// The addresses, authentication and limits of a server.

@@ -142,7 +142,7 @@ impl Client {
         let end = Instant::now() + FLUSH_TIMEOUT;
         let flush = || self.store.flush_records(end.saturating_duration_since(Instant::now()));
 
-        let sequences = self.supervisor.as_deref().map(Supervisor::shut_down).unwrap_or_default();
+        let sequences = self.supervisor.as_deref().map_or_default(Supervisor::shut_down);
         for batch in sequences.chunks(CLOSE_BATCH) {
             flush().await;
             for sequence in batch {

@@ -35,7 +35,7 @@ impl LatestPoll {
         {
             // A refused poll may lack the nodes' settings, which the next would take over.
             let usable = latest.as_ref().filter(|poll| poll.nodes.refusal.is_none());
-            let previous = usable.map(|poll| poll.nodes.clone()).unwrap_or_default();
+            let previous = usable.map_or_default(|poll| poll.nodes.clone());
             let nodes = store.nodes(&previous, Instant::now() + POLL_TIMEOUT)?.await;
             *latest = Some(Poll { nodes: Arc::new(nodes), requested, arrived: clock.elapsed() });
         }

@@ -121,7 +121,7 @@ impl Suggestion<'_> {
             Self::CreatePerKey(name) => on("create --per-key", name),
             Self::ContinueTable { name, columns, definition, is_per_key, has_gap } => {
                 let kind = if is_per_key { " --per-key" } else { "" };
-                let flags = definition.map(flags).unwrap_or_default();
+                let flags = definition.map_or_default(flags);
                 let gap = if has_gap { "" } else { " --complete" };
                 recover_from(name, columns, &format!("{kind}{flags}{gap} --execute"))
             }
@@ -173,7 +173,7 @@ impl Suggestion<'_> {
             Self::AddToPlan { plan, has_table_fence, headroom } => {
                 let plan = shell_word(&plan.to_string_lossy());
                 let fence = if has_table_fence { " --fence table" } else { "" };
-                let headroom = headroom.map(|ids| format!(" --headroom {ids}")).unwrap_or_default();
+                let headroom = headroom.map_or_default(|ids| format!(" --headroom {ids}"));
                 format!("migrate discover --add-to={plan}{fence}{headroom}")
             }
             Self::Seed(plan) => step("seed", plan),

@@ -27,7 +27,7 @@ use crate::values::{Definition, InvalidName, SequenceName};
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
 /// By default, a block that waits for the disks must last for a minute even in a tight loop.
 const WAITING_BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 37;
-const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_secs(24 * 3600);
+const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_hours(24);
 
 /// A builder that opens a [`Sequence`] when awaited. Created by
 /// [`Client::sequence`](crate::Client::sequence).

@@ -224,7 +224,7 @@ impl Permit {
     pub(crate) fn demand(&self) -> Demand {
         let state = lock(&self.in_flight.state);
         let own = state.current.as_ref().filter(|current| current.number == self.number);
-        own.map(|current| current.demand.clone()).unwrap_or_default()
+        own.map_or_default(|current| current.demand.clone())
     }
 
     /// Returns whether any caller has requested IDs from this reservation.

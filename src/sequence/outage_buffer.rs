@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const MIN_RATE: f64 = 1.0;
 /// A generator may burn 1% of the remaining IDs for each day that it has been open. However often
 /// its process restarts, buffers then cost no more than that.
-const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
+const BURN_PERIOD: Duration = Duration::from_hours(100 * 24);
 /// The highest rate in IDs per second that a default Cassandra cluster sustains within the margin.
 const MAX_RATE_WITHIN_MARGIN: f64 = 50_000.0;
 /// How long a buffer may stay too short before each warning.

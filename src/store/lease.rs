@@ -8,7 +8,7 @@ use crate::values::SequenceName;
 
 /// How long the row of a free lease is kept.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
-pub(super) const FREE_LEASE_RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);
+pub(super) const FREE_LEASE_RETENTION: Duration = Duration::from_hours(30 * 24);
 
 /// The stored state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -105,7 +105,7 @@ impl MemoryStore {
         scope: &'a str,
         read: impl FnOnce(&Scope) -> T + Send + 'a,
     ) -> StoreFuture<'a, T> {
-        self.with_tables(move |tables| tables.watermarks.get(scope).map(read).unwrap_or_default())
+        self.with_tables(move |tables| tables.watermarks.get(scope).map_or_default(read))
     }
 }
 

@@ -148,7 +148,7 @@ pub trait Records: Send + Sync {
     ) -> StoreFuture<'a, Vec<Record>>;
 }
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// How long records are kept by default.
 pub(crate) const RECORD_RETENTION: Duration = Duration::from_secs(90 * DAY.as_secs());

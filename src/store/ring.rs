@@ -66,7 +66,7 @@ impl Ring {
     pub fn replicas_of(&self, partition: Partition, name: &SequenceName) -> BTreeSet<Uuid> {
         let row = Some((self.token_of)(partition, name));
         let holders = self.replica_sets().find(|(_, rows)| rows.may_include(row));
-        holders.map(|(nodes, _)| nodes.clone()).unwrap_or_default()
+        holders.map_or_default(|(nodes, _)| nodes.clone())
     }
 
     /// Returns a value that changes whenever a row gets other replicas.

@@ -1,7 +1,5 @@
 //! Tests the safety rules against an in-memory store with injected faults.
 
-#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
-
 mod bounds;
 mod catalog;
 mod client;

@@ -213,7 +213,7 @@ async fn s31_revival_continues_beyond_a_row_that_was_repaired_since_its_plan() {
         let fixture = Fixture::new(Definition::default()).await;
         fixture.catalog().drop("orders").await.unwrap();
         let dropped = stored(&fixture.store).await;
-        fixture.set_row(Some(dropped).filter(|_| !is_missing));
+        fixture.set_row((!is_missing).then_some(dropped));
         let plan = fixture.plan(options().revive(true)).await;
         let timestamp = LamportTimestamp::new(5_000_000, Uuid::new_v4());
         fixture.set_row(Some(Row { timestamp, ..dropped }));

@@ -19,7 +19,7 @@ fn victim() {
     let generator = recorder.open(recorder.handle(), "orders", &Definition::default(), 0, 0);
     generator.reserve(0, LamportTimestamp::new(i64::MAX, Uuid::from_u128(7))).ok();
     let mut out = std::io::stdout().lock();
-    for id in 1.. {
+    for id in 1..i64::MAX {
         generator.give(id, generator.now());
         writeln!(out, "given {id}").unwrap();
     }

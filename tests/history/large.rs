@@ -159,7 +159,6 @@ fn duplicate_is_located_in_every_workload() {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "prints the measurements")]
 fn large(name: &str, plan: Plan) -> Report {
     let Measured { report, took, on_cpu, peak_mib, .. } = measure(plan);
     let events = report.summary.events;

@@ -5,8 +5,6 @@
 //! cargo test --test live -- --ignored live
 //! ```
 
-#![expect(clippy::unwrap_used, reason = "tests report failure by panicking")]
-
 mod conformance;
 mod cql;
 mod examples;

@@ -1,5 +1,4 @@
 //! Store tests that need no server: conformance, SQLite behavior and a mock CQL cluster.
-#![expect(clippy::unwrap_used, reason = "tests report failure by panicking")]
 
 mod broken;
 mod broken_leases;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::{exec, paths};
 
 /// Allows for a cold build on two cores.
-pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// The profile with release optimizations and a shorter build.
 pub(crate) const OPTIMIZED: &str = "ci";

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use crate::{exec, out, paths};
 
 /// Allows for downloading about 100 MB.
-const TIMEOUT: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_mins(15);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Supported installers, in order of preference.
 const INSTALLERS: [&str; 3] = ["micromamba", "mamba", "conda"];

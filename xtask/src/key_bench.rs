@@ -15,7 +15,7 @@ use crate::server::Server;
 use crate::{exec, interrupt, out, paths};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
+const RECOVERY_TIMEOUT: Duration = Duration::from_hours(4);
 /// The number of early keys that are used again at the end, after their eviction.
 const REVISITED: u32 = 100;
 

@@ -10,7 +10,7 @@ use crate::exec::{self, Group};
 use crate::out;
 
 /// Ends a step that hangs. A whole suite may have to be built, and then run on a slow server.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
+pub(crate) const TIMEOUT: Duration = Duration::from_hours(2);
 
 /// Runs a command and fails unless it succeeds.
 pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {

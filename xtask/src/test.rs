@@ -131,7 +131,7 @@ const BESIDE_CLIENTS: [Suite; 2] = [Suite::Lints, Suite::Simulation];
 impl Suite {
     /// Returns the suite's name on the command line.
     fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+        self.to_possible_value().map_or_default(|value| value.get_name().to_owned())
     }
 
     /// Returns whether the suite runs after the others, during which the gate builds optimized code.

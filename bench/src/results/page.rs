@@ -30,7 +30,7 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     section(&mut page, "Results", &caveat, &(tables(&columns) + &legend(rows, &columns)));
 
     // Plot latency and block size for the last client count, which is usually the largest.
-    let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
+    let last = rows.last().map_or_default(|row| (row.case.clients, row.case.callers));
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
     let size = size_text(last);
     // The throughput plot compares client or caller counts, so it needs more than one.

@@ -122,7 +122,7 @@ impl Source {
     pub(crate) fn reservations(&self) -> Reservations {
         match self {
             Self::Naive(naive) => naive.reservations(),
-            _ => self.sequence().map(|sequence| sequence.statistics().into()).unwrap_or_default(),
+            _ => self.sequence().map_or_default(|sequence| sequence.statistics().into()),
         }
     }
 }

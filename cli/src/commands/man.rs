@@ -67,7 +67,7 @@ fn page(command: &clap::Command) -> std::io::Result<String> {
     let mut page = Vec::new();
     let plain = command.clone().after_help(None).after_long_help(None);
     clap_mangen::Man::new(plain).title(title(command)).render(&mut page)?;
-    let details = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    let details = command.get_after_long_help().map_or_default(ToString::to_string);
     Ok(String::from_utf8_lossy(&page).into_owned() + &sections(&details))
 }
 

@@ -168,7 +168,7 @@ fn report_notice(context: &Context, catalog: &Catalog, note: &str) {
 
 fn warn_if_not_notified(context: &Context, catalog: &Catalog) {
     let Some(error) = catalog.notice_error() else { return };
-    let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+    let hint = error.hint().map_or_default(|hint| format!("; {hint}"));
     context.printer.important_warning(&format!(
         "running servers were not notified; restart them, or fix the cause and repeat this \
          command: {:#}{hint}",

@@ -160,7 +160,7 @@ fn text(target: &Target, info: &SequenceInfo) -> String {
 
     let SequenceInfo { timestamp, definition, .. } = info;
     let name = visible_name(target.name.as_str());
-    let key = target.key.as_ref().map(|key| format!("\nkey          {key}")).unwrap_or_default();
+    let key = target.key.as_ref().map_or_default(|key| format!("\nkey          {key}"));
     let origin = if info.defined { "" } else { " (not stored: an adopted table)" };
     if info.per_key {
         return format!("sequence     {name}\ndefinition   {definition} per-key");

@@ -183,7 +183,7 @@ fn real_time_a_dry_run_describes_a_removal_and_changes_nothing() {
     );
     env.fails(1, "add `--watermark-store off`", &["init", "--protection=skip-ahead", "--dry-run"]);
 
-    assert!(files() == before);
+    assert_eq!(files(), before);
     env.without("LSEQ_WATERMARK_STORE").fails(
         1,
         "requires a watermark store",

@@ -120,7 +120,7 @@ pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::e
 
 /// Returns a write timestamp that is two days ahead. ScyllaDB rejects one beyond three days.
 pub(crate) fn future_timestamp() -> u128 {
-    (SystemTime::UNIX_EPOCH.elapsed().unwrap() + Duration::from_secs(2 * 86_400)).as_micros()
+    (SystemTime::UNIX_EPOCH.elapsed().unwrap() + Duration::from_hours(48)).as_micros()
 }
 
 impl Drop for Live {

@@ -46,7 +46,7 @@ fn a_watermark_store_is_named_and_nothing_is_written() {
     crash            no duplicate IDs, unless the watermark store loses the same writes
     restore          no duplicate IDs, unless the watermark store loses the same writes
     ");
-    assert!(files() == before);
+    assert_eq!(files(), before);
 }
 
 #[test]

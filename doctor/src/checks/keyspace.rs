@@ -13,9 +13,9 @@ use crate::facts::{Cluster, Facts, Keyspace};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, format_duration, join_names};
 
-pub(super) const DEFAULT_GRACE: Duration = Duration::from_secs(864_000);
+pub(super) const DEFAULT_GRACE: Duration = Duration::from_hours(10 * 24);
 /// The shortest lifetime of Paxos state that leaves time for a repair.
-const MIN_GRACE: Duration = Duration::from_secs(86_400);
+const MIN_GRACE: Duration = Duration::from_hours(24);
 const AWAIT_SCHEMA: &str = "wait until `nodetool describecluster` shows one schema version";
 
 /// Returns the cluster, if every replication factor of its keyspace is known.

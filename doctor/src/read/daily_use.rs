@@ -13,7 +13,7 @@ use super::{Options, any_node, is_transient};
 use crate::checks::exhaustion::{RECENT_DAYS, may_run_out};
 use crate::facts::{Facts, ReadResult, Unreadable};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 /// A busy sequence is judged by this many of its latest records.
 const MAX_RECORDS: usize = 100_000;
 /// A write this soon after the creation record may be the one that created the row.

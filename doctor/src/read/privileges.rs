@@ -57,7 +57,7 @@ fn superuser_flag(row: &Row) -> Option<bool> {
 
 /// A cluster without authentication ignores credentials and treats the client as anonymous.
 fn is_anonymous(error: &StoreError) -> bool {
-    let cause = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
+    let cause = std::error::Error::source(error).map_or_default(ToString::to_string);
     cause.contains("not anonymous") || cause.contains("logged in")
 }
 

@@ -91,8 +91,8 @@ fn replicas_of(
 ) -> Option<Vec<Arc<Node>>> {
     let cluster = store.session().get_cluster_state();
     let keyspace = store.keyspace();
-    // If the driver does not know the keyspace or its replication strategy, it reports a single
-    // replica however many there are, so its answer cannot be used.
+    // If the driver does not know the replication strategy, it reports a single replica however
+    // many there are, so its answer cannot be used.
     if matches!(cluster.get_keyspace(keyspace)?.strategy, Strategy::Other { .. }) {
         return None;
     }
@@ -105,7 +105,7 @@ fn replicas_of(
             hosts.map(|host| cluster.get_node_by_host_id(host).cloned()).collect::<Option<_>>()?
         }
         None => {
-            let endpoints = cluster.get_token_endpoints(keyspace, &table, token);
+            let endpoints = cluster.try_get_token_endpoints(keyspace, &table, token).ok()?;
             endpoints.into_iter().map(|(node, _)| node).collect()
         }
     };

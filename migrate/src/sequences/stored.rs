@@ -48,7 +48,7 @@ pub(crate) fn is_unused(info: &SequenceInfo) -> bool {
 impl From<SequenceInfo> for StoredSequence {
     fn from(info: SequenceInfo) -> Self {
         // A row adopted without a creation record has no identity, so no plan created it.
-        let identity = info.created.map(|created| created.to_string()).unwrap_or_default();
+        let identity = info.created.map_or_default(|created| created.to_string());
         Self { info, identity }
     }
 }

@@ -144,8 +144,7 @@ impl Found {
             feed: Feed::of(generator),
             is_computed: Feed::of(generator) == Feed::Expression,
             remarks: generator
-                .map(|generator| vec![generator.remark(column), deleted.to_owned()])
-                .unwrap_or_default(),
+                .map_or_default(|generator| vec![generator.remark(column), deleted.to_owned()]),
             ..Self::counted(Supply::of(column.clone()), bounds)
         }
     }

@@ -31,7 +31,7 @@ pub(crate) fn install() {
 }
 
 pub(super) fn render() -> String {
-    HANDLE.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default()
+    HANDLE.get().and_then(Option::as_ref).map_or_default(PrometheusHandle::render)
 }
 
 /// Aggregates pending histogram samples, which would otherwise accumulate between scrapes.

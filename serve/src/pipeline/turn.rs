@@ -34,7 +34,7 @@ impl Progress {
 
 impl Turn {
     pub(super) fn after(previous: Option<Arc<Progress>>) -> Self {
-        let calls = previous.as_ref().map(|previous| previous.calls.clone()).unwrap_or_default();
+        let calls = previous.as_ref().map_or_default(|previous| previous.calls.clone());
         let own = Progress { calls, started: SetOnce::new(), finished: SetOnce::new() };
         Self { previous, own: Arc::new(own) }
     }

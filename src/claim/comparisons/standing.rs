@@ -22,7 +22,7 @@ use uuid::Uuid;
 use crate::evidence::Entry;
 
 /// The databases are compared this often even if nothing suggests a loss.
-pub(super) const MAX_PAUSE: Duration = Duration::from_secs(24 * 3600);
+pub(super) const MAX_PAUSE: Duration = Duration::from_hours(24);
 
 /// A client compares once its own request has been the latest entry for this many heartbeats.
 const UNANSWERED_AFTER: u32 = 3;

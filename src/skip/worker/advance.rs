@@ -209,7 +209,7 @@ impl Worker {
         }
 
         // A lost skip cannot explain a missing row. The list is then empty, and the stop remains.
-        let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
+        let lost = plan.evidence.row.map_or_default(|row| lost_writes(&plan, &row));
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
         if lost.is_empty() || !is_harmless || objection(&catalog, &plan)?.is_some() {

@@ -191,7 +191,7 @@ pub(super) fn is_read_failure(error: &StoreError) -> bool {
 
 /// Returns whether a read was rejected because the role lacks the `SELECT` privilege.
 pub(crate) fn is_select_denied(error: &StoreError) -> bool {
-    let reason = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
+    let reason = std::error::Error::source(error).map_or_default(ToString::to_string);
     !error.is_transient() && reason.to_ascii_lowercase().contains("no select permission")
 }
 
@@ -504,7 +504,7 @@ mod tests {
         let source = std::error::Error::source(&error);
         (
             error.to_string(),
-            source.map(ToString::to_string).unwrap_or_default(),
+            source.map_or_default(ToString::to_string),
             error.hint().unwrap_or_default().to_owned(),
         )
     }

@@ -26,6 +26,7 @@ fn add_hint(error: StoreError) -> StoreError {
 }
 
 /// The start of 2025, which precedes every release. Limits a search if records never expire.
+#[expect(clippy::duration_suboptimal_units, reason = "a Unix timestamp")]
 const OLDEST_RECORD: Duration = Duration::from_secs(1_735_689_600);
 
 /// Returns the first day that can have records that have not expired.

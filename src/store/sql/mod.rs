@@ -189,7 +189,7 @@ impl SqlWatermarks {
     /// Separates the state of the server from the other rows of a response.
     fn split_state(&self, rows: Vec<Row>) -> Response {
         let mut rows = rows.into_iter();
-        let state = rows.next().map(|row| row.text).unwrap_or_default();
+        let state = rows.next().map_or_default(|row| row.text);
         if failure::is_replica(&state) {
             // After a failover, a new connection may reach the new primary.
             self.pool.reconnect();

@@ -223,7 +223,7 @@ impl WatermarkStore for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         let scope = scope.to_owned();
-        let after = after.map(ToString::to_string).unwrap_or_default();
+        let after = after.map_or_default(ToString::to_string);
         self.read_transaction(deadline, move |db| scan(db, &scope, &after))
     }
 

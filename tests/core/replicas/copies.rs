@@ -81,7 +81,6 @@ async fn rehearse(copy: &Cluster, host: &MemoryStore, rng: &mut fastrand::Rng) {
     drop(timeout(limit, work).await);
 }
 
-#[expect(clippy::print_stdout, reason = "a failure shows the seed")]
 async fn simulate(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         println!("seed {seed}");

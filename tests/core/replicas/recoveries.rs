@@ -143,7 +143,6 @@ async fn s17_a_host_does_not_restart_a_sequence_of_dropped_tables_unless_it_is_t
 
 /// Restores one backup twice, onto the same or new nodes. The operator may not publish, starts
 /// without options, and gives the true answer to each question.
-#[expect(clippy::print_stdout, reason = "a failure shows the seed")]
 async fn restore_twice(seed: u64) {
     println!("seed {seed}");
     let mut rng = fastrand::Rng::with_seed(seed);

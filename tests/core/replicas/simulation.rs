@@ -155,7 +155,6 @@ fn backdated(mut backup: Tables) -> Tables {
     backup
 }
 
-#[expect(clippy::print_stdout, reason = "a failure shows the seed and its incidents")]
 async fn simulate(seeds: std::ops::Range<u64>) {
     use Incident::{LaggingRows, LateRebuild, NewKeyspace, PartialRows, Replacement, Restore};
 

@@ -103,7 +103,8 @@ async fn learning_the_tablet_map_keeps_the_coordinator() {
         let before = coordinator(&running, &store, "orders").await;
         let learned = async {
             let state = || store.session().get_cluster_state();
-            while state().get_token_endpoints("shop", "counters", Token::new(0)).is_empty() {
+            let replicas = || state().try_get_token_endpoints("shop", "counters", Token::new(0));
+            while replicas().unwrap_or_default().is_empty() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };

@@ -1,10 +1,6 @@
 //! Helpers shared by the integration tests of the workspace.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::missing_panics_doc,
-    reason = "test helpers fail by panicking"
-)]
+#![expect(clippy::missing_panics_doc, reason = "test helpers fail by panicking")]
 
 pub mod faulty;
 mod interceptor;

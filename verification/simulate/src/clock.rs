@@ -28,6 +28,7 @@ struct ClockState {
 }
 
 /// 2026-12-01 as Unix time.
+#[expect(clippy::duration_suboptimal_units, reason = "a Unix timestamp")]
 const INITIAL_TIME: Duration = Duration::from_secs(1_796_083_200);
 
 impl Default for SimulatedClock {

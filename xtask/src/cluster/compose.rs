@@ -28,7 +28,7 @@ const TLS_DIR: &str = "/tls";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Allows for pulling the image.
-const UP_TIMEOUT: Duration = Duration::from_secs(900);
+const UP_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Docker Compose, either the plugin or the standalone binary.
 pub(crate) struct Compose {

@@ -16,7 +16,7 @@ use crate::{cargo, exec, interrupt, out, paths, step};
 const COMPOSE_FILE: &str = "xtask/scylladb/compose.yml";
 const PROJECT: &str = "lseq-scylladb";
 /// Allows for pulling the image and starting the nodes one after another.
-const TIMEOUT: Duration = Duration::from_secs(1200);
+const TIMEOUT: Duration = Duration::from_mins(20);
 /// The shell command through which the tests run repairs.
 const NODETOOL: &str = "LSEQ_TEST_NODETOOL";
 /// Marks the names of the tests that rely on behavior that only Cassandra has.

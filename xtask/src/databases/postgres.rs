@@ -28,7 +28,7 @@ impl Server for Postgres {
 
     /// Always uses the primary's password, which the standby and PgBouncer share.
     fn url(&self, instance: &Instance) -> String {
-        let password = primary().map(|primary| primary.password).unwrap_or_default();
+        let password = primary().map_or_default(|primary| primary.password);
         format!("postgres://{USER}:{password}@127.0.0.1:{}/postgres", instance.port)
     }
 

@@ -91,7 +91,7 @@ mod tests {
 
     fn good() -> Outcome {
         let nemesis = vec![FaultKind::Kill, FaultKind::Pause];
-        let mut run_log = RunLog { duration: Duration::from_secs(20 * 60), ..RunLog::default() };
+        let mut run_log = RunLog { duration: Duration::from_mins(20), ..RunLog::default() };
         run_log.injected.faults = nemesis.iter().map(|kind| (*kind, 6)).collect();
         let mut progress = Progress::default();
         progress.add("s1", 1);

@@ -285,7 +285,7 @@ fn print(
     }
 
     let (heading, rows) = table.split_once('\n').unwrap_or((table, ""));
-    let caption = caption(facts).map(|line| format!("\n{}\n", visible(&line))).unwrap_or_default();
+    let caption = caption(facts).map_or_default(|line| format!("\n{}\n", visible(&line)));
     Printer::lines(&format!("{}\n{rows}\n{caption}", Printer::heading(heading)))
 }
 

@@ -284,7 +284,7 @@ fn names(sources: &[Source]) -> Value {
 
 fn concerns(plan: &Plan, concerns: &[Concern], context: &Context) -> Value {
     let object = |concern: &Concern| {
-        let remedy = remedy(plan, concern).map(|remedy| format!("; {remedy}")).unwrap_or_default();
+        let remedy = remedy(plan, concern).map_or_default(|remedy| format!("; {remedy}"));
         let message = on_the_same_store(&format!("{concern}{remedy}"), context);
         json!({ "id": concern.id(), "message": message })
     };

@@ -14,7 +14,7 @@ fn recommended_command(message: &str) -> Option<&str> {
     // Advice to create a sequence is for one that never existed. The operator knows better.
     const REMEDIES: [&str; 3] = ["recover", "alter", "migrate seed"];
     let pieces: Vec<_> = message.split('`').collect();
-    let commands = pieces.chunks_exact(2).filter_map(|pair| {
+    let commands = pieces.as_chunks::<2>().0.iter().filter_map(|pair| {
         let command = pair[1].strip_prefix("lseq ")?;
         let is_imperative = pair[0].to_lowercase().ends_with("run ");
         REMEDIES.iter().any(|name| command.starts_with(name)).then_some((command, is_imperative))

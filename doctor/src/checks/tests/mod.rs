@@ -79,7 +79,7 @@ fn healthy() -> Facts {
         has_rack_lists: false,
         records_repairs: true,
         changed_us: Some(NOW - 5 * DAY),
-        paxos_grace: Ok(Some(Duration::from_secs(864_000))),
+        paxos_grace: Ok(Some(Duration::from_hours(10 * 24))),
         counters: "shop.counters".to_owned(),
         sequences: "shop.sequences".to_owned(),
         watermarks: "shop.watermarks".to_owned(),

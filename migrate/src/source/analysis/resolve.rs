@@ -62,8 +62,7 @@ impl<'a> Resolver<'a> {
     ) -> Self {
         let routine = &schema.routines[index];
         let effects = graph.effects(index);
-        let tables =
-            trigger.map(|trigger| schema.relations(&lowercase(&trigger.table))).unwrap_or_default();
+        let tables = trigger.map_or_default(|trigger| schema.relations(&lowercase(&trigger.table)));
         let mut resolver = Self {
             schema,
             graph,

@@ -89,8 +89,7 @@ impl MySqlDialect {
 impl Dialect for MySqlDialect {
     fn check(&self, last: i64, boundary: Option<i64>) -> Vec<String> {
         let Self { table, column, .. } = self;
-        let until =
-            boundary.map(|boundary| format!(" AND {column} <= {boundary}")).unwrap_or_default();
+        let until = boundary.map_or_default(|boundary| format!(" AND {column} <= {boundary}"));
         // A scalar subquery that returns two rows raises an error.
         vec![format!(
             "SELECT IF(EXISTS (SELECT 1 FROM {table} WHERE {column} > {last}{until}), \

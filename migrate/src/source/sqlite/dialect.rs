@@ -79,8 +79,7 @@ impl Dialect for SqliteDialect {
         }
         let table = quoted(&self.table);
         let column = quoted(&self.column);
-        let until =
-            boundary.map(|boundary| format!(" AND {column} <= {boundary}")).unwrap_or_default();
+        let until = boundary.map_or_default(|boundary| format!(" AND {column} <= {boundary}"));
         // An invalid JSON path raises an error that quotes the path.
         vec![format!(
             "SELECT CASE WHEN EXISTS (SELECT 1 FROM {table} WHERE {column} > {last}{until}) \

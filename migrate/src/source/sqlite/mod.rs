@@ -385,8 +385,7 @@ fn set_access(connection: &Connection, access: Access) -> rusqlite::Result<()> {
 }
 
 fn failure(error: rusqlite::Error) -> Error {
-    let code = error.sqlite_error().map(|error| error.extended_code);
-    if code == Some(ffi::SQLITE_READONLY_ROLLBACK) {
+    if error.sqlite_extended_error_code() == Some(ffi::SQLITE_READONLY_ROLLBACK) {
         return classify("cannot recover the source's journal after an interrupted write", error);
     }
     classify("cannot read the source", error)

@@ -161,7 +161,6 @@ async fn simulate(seed: u64) -> usize {
     before
 }
 
-#[expect(clippy::print_stdout, reason = "a failure shows the seed")]
 fn simulate_all(seeds: std::ops::Range<u64>) {
     let mut issued = 0;
     for seed in seeds {

@@ -145,7 +145,6 @@ async fn simulate(seed: u64) -> (usize, usize) {
     (skipped, run.names.len() - skipped)
 }
 
-#[expect(clippy::print_stdout, reason = "a failure shows the seed")]
 fn simulate_all(seeds: std::ops::Range<u64>) {
     let mut skipped = 0;
     let mut spared = 0;

@@ -29,7 +29,7 @@ impl Refusal {
     fn applies_to(&self, cql: &str) -> bool {
         let count_down = |remaining: usize| remaining.checked_sub(1);
         cql.contains(&self.text)
-            && self.remaining.fetch_update(Ordering::SeqCst, Ordering::SeqCst, count_down).is_ok()
+            && self.remaining.try_update(Ordering::SeqCst, Ordering::SeqCst, count_down).is_ok()
     }
 }
 

@@ -56,8 +56,7 @@ impl LeaseModel {
         let grant = Row { token, node, renewal: own, free: false };
         let condition = seen.map_or(Condition::NoRow, |Row { token, node, renewal, .. }| {
             // L5: the condition includes the observed renewal.
-            let renewal =
-                Some(renewal).filter(|_| self.rules.takeover == Takeover::ObservedRenewal);
+            let renewal = (self.rules.takeover == Takeover::ObservedRenewal).then_some(renewal);
             Condition::Row { token, node, renewal }
         });
         state.clients[client].phase = Phase::Acquiring { grant, condition, waited: 0 };
@@ -136,7 +135,7 @@ impl LeaseModel {
             // L7: only `renewal` is written.
             sets: Sets::Renewal {
                 renewal,
-                token: Some(token + 1).filter(|_| self.rules.renews == Renews::WithToken),
+                token: (self.rules.renews == Renews::WithToken).then_some(token + 1),
                 ttl: self.rules.renews == Renews::WithTtl,
             },
         };

@@ -113,7 +113,7 @@ impl SequenceModel {
                     self.raise(state, client, Watermark { value, node: old, created });
                 }
                 // S4: the hinted node is only trusted if the write condition checks it.
-                let node = Some(node).filter(|_| self.condition_includes_node());
+                let node = self.condition_includes_node().then_some(node);
                 self.attempt(state, client, value, node);
             }
             None => self.read(state, client, ReadPurpose::Refresh),

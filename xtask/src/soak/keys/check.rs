@@ -78,7 +78,7 @@ impl<'a> Issued<'a> {
 pub(super) fn too_few_ids(calls: &[Call], minimum: u32) -> Option<String> {
     let ids = calls.iter().filter(|call| call.result.is_ok()).count();
     let error = calls.iter().find_map(|call| call.result.as_ref().err());
-    let cause = error.map(|error| format!(": {error}")).unwrap_or_default();
+    let cause = error.map_or_default(|error| format!(": {error}"));
     (ids < minimum as usize).then(|| format!("only {ids} of {minimum} required IDs{cause}"))
 }
 

@@ -107,7 +107,7 @@ pub(super) fn scan(db: &Connection, scope: &str, after: Option<&SequenceName>) -
 }
 
 pub(super) fn recent(db: &Connection, scope: &str) -> Result<Vec<SequenceName>> {
-    Ok(read_scope(db, scope)?.map(|row| row.recent).unwrap_or_default())
+    Ok(read_scope(db, scope)?.map_or_default(|row| row.recent))
 }
 
 /// Applies `raises` in order. Requires a write transaction.

@@ -318,7 +318,7 @@ impl Migration<'_> {
             (Some(_), [space]) if matches!(spaces[*space], Space::Clock) => self.headroom * TICK,
             _ => self.headroom,
         };
-        let option = only.map(|entry| format!("--only {}", entry.name)).unwrap_or_default();
+        let option = only.map_or_default(|entry| format!("--only {}", entry.name));
         let extend = format!("{EXTEND} --headroom {headroom} {option}");
         let reply = self.change(&extend, |migration, reply| {
             for object in reply.objects() {
