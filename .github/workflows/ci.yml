@@ -15,21 +15,21 @@ env:
   CARGO_INCREMENTAL: 0
   CARGO_PROFILE_DEV_DEBUG: false
   # Must match release.yml and the Dockerfile, so that the gate tests the compiler that builds releases.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   gate:
     runs-on: ubuntu-24.04
     # The gate installs its prerequisites as root on Debian. Some tests mount file systems.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --privileged
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
-      - run: apt-get update && apt-get install --yes python3-pip openjdk-17-jdk-headless
+      - uses: ./.github/actions/languages
       - run: .ci/run
 
   # The tests that the gate leaves out.
@@ -48,7 +48,7 @@ jobs:
           - suite: clients
     # The `crashes` suite drops packets with nftables.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --cap-add NET_ADMIN
     timeout-minutes: 180
     steps:
@@ -56,8 +56,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add clippy
-      # Without these, the `clients` suite would skip the third-party Python and Java clients.
-      - run: apt-get update && apt-get install --yes maven python3-pip openjdk-17-jdk-headless
+      - uses: ./.github/actions/languages
       - run: cargo xtask test ${{ matrix.suite }}
 
   # The manual's commands, on the official base images.
@@ -75,7 +74,7 @@ jobs:
     runs-on: ubuntu-24.04
     # xtask installs its prerequisites as root on Debian.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init
     timeout-minutes: 90
     steps:
@@ -84,21 +83,8 @@ jobs:
           # `cargo install --git` fetches the history from this clone.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/languages
       - run: cargo xtask check packages
-
-  msrv:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v6
-      - run: rustup toolchain install 1.89.0 1.94.0 --profile minimal
-      # Every feature except the SQL drivers, because sqlx needs Rust 1.94.
-      - run: cargo +1.89.0 check --locked --package lamport-seq --features __history,metrics,sqlite,testing,tls
-      # One at a time, as in `cargo publish`, so that no crate relies on features that another enables.
-      - run: for crate in bench doctor serve; do cargo +1.89.0 check --locked --package "lamport-seq-$crate"; done
-      - run: cargo +1.89.0 check --locked --package lamport-seq-cli --no-default-features --features bench,serve,tls
-      - run: cargo +1.94.0 check --locked --package lamport-seq-migrate
-      - run: cargo +1.94.0 check --locked --workspace --all-features
 
   semver:
     runs-on: ubuntu-24.04

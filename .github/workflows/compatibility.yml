@@ -23,7 +23,7 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   cassandra:
@@ -34,7 +34,7 @@ jobs:
         task: [matrix 3.11, matrix 4.0, matrix 4.1, matrix 5.0, matrix 6.0, upgrade]
     # xtask installs its prerequisites as root on Debian.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init
     timeout-minutes: 120
     steps:

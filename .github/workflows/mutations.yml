@@ -10,14 +10,14 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   mutations:
     runs-on: ubuntu-24.04
     # xtask installs the SQL servers as root on Debian.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init
     timeout-minutes: 300
     steps:

@@ -11,7 +11,7 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   ci:
@@ -71,7 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     # xtask installs its prerequisites as root on Debian.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init
     timeout-minutes: 90
     steps:
@@ -84,6 +84,7 @@ jobs:
         with:
           name: x86_64-unknown-linux-musl
           path: target/archives
+      - uses: ./.github/actions/languages
       - run: cargo xtask check packages --archive target/archives/lseq-*.tgz
       - uses: actions/upload-artifact@v7
         with:

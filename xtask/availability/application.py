@@ -27,7 +27,7 @@ class Order(models.Model):
 
 
 class Invoice(models.Model):
-    tenant: "models.TextField[str, str]" = models.TextField()
+    tenant: models.TextField[str, str] = models.TextField()
     number = NumberField(per="tenant", sequence="keys")
 
     class Meta:

@@ -89,12 +89,12 @@ class Postgres:
         self.stop()
         self._continue_from(backup, downtime)
 
-    def _copy(self, name: str, *options: str) -> "Postgres":
+    def _copy(self, name: str, *options: str) -> Postgres:
         copy = Postgres(self.programs, self.data.with_name(name), free_port())
         copy._run("pg_basebackup", f"--dbname={self.url}", "--checkpoint=fast", *options)
         return copy
 
-    def _continue_from(self, copy: "Postgres", downtime: float) -> None:
+    def _continue_from(self, copy: Postgres, downtime: float) -> None:
         shutil.rmtree(self.data)
         copy.data.rename(self.data)
         time.sleep(downtime)

@@ -1,7 +1,7 @@
 """Compares lamport-seq with other sources of IDs, in alternating rounds.
 
 Set LSEQ_STORE to an initialized store that is used only for benchmarks, because sequences are left
-in it. `generators` needs a watermark store, redis-server, JDK 17 and Maven. `servers` needs
+in it. `generators` needs a watermark store, redis-server, JDK 25 and Maven. `servers` needs
 redis-server, redis-benchmark, psql and pgbench 14 or later.
 """
 

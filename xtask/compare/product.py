@@ -160,7 +160,7 @@ class Trial:
         matching = [row["sequence"] for row in rows if members.items() <= row.items()]
         expect(f"the sequences with {members}", len(set(matching)), len(self.names))
 
-    def set_up(self, case: "Case") -> None:
+    def set_up(self, case: Case) -> None:
         """Creates what a case needs, without the delay."""
         if self.cluster:
             self.cluster.reset(0)

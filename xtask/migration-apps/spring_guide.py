@@ -3,7 +3,7 @@
 The commands come from docs/guides/migration.md, and the dependency, properties and entity from
 docs/guides/java.md. The old and new releases write side by side, first up to a rollback and then up
 to a cutover. A later release adds a table and fixed keys, runs in staging, and is rolled back.
-Every release writes to all its tables. Fails on a duplicate ID or a failed write. Needs Java 17,
+Every release writes to all its tables. Fails on a duplicate ID or a failed write. Needs Java 25,
 Maven, psql and the server's version of pg_dump:
 
     export $(cargo xtask databases up)
@@ -31,7 +31,7 @@ from migration import Migration, psql
 HERE = Path(__file__).resolve().parent
 JAVA = HERE.parents[1] / "clients/java"
 IMPORTS = "import jakarta.persistence.*;\n"
-VERSIONS = ["3.4", "4"]
+VERSIONS = ["3.5", "4"]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 
 

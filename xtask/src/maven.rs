@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use crate::{exec, out, paths};
 
 /// Allows for downloading Cassandra (about 70 MB) and Maven's plugins.
-const TIMEOUT: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Maven coordinates.
 pub(crate) struct Artifact {
@@ -32,7 +32,7 @@ pub(crate) fn fetch(parent: &Path, artifacts: &[Artifact]) -> anyhow::Result<Pat
     std::fs::write(work.join("pom.xml"), pom(artifacts))?;
     let mut mvn = Command::new("mvn");
     mvn.args(["--quiet", "--batch-mode", "--strict-checksums"])
-        .arg("org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies")
+        .arg("org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies")
         .args(["-DincludeScope=runtime", "-DoutputDirectory=fetched"])
         .current_dir(&work);
     exec::capture(&mut mvn, TIMEOUT).with_context(|| format!("cannot fetch {name} {version}"))?;

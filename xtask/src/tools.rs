@@ -18,7 +18,7 @@ pub(crate) const MARIADBD: &str = "/usr/sbin/mariadbd";
 /// A required system program.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tool {
-    /// Cassandra 5.0 also runs on Java 11, but one version keeps test runs comparable.
+    /// The newest version on which Cassandra 5.0 runs.
     Java17,
     Jdk,
     Maven,
@@ -41,7 +41,7 @@ impl Tool {
     fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Java17 => ("Java 17", "openjdk-17-jre-headless"),
-            Self::Jdk => ("a JDK (javac)", "openjdk-17-jdk-headless"),
+            Self::Jdk => ("JDK 25 (javac)", "openjdk-25-jdk-headless"),
             Self::Maven => ("Maven (mvn)", "maven"),
             Self::MariaDb => ("MariaDB (mariadbd)", "mariadb-server-core"),
             Self::MariaDbClient => ("the MariaDB client", "mariadb-client-core"),
@@ -65,7 +65,7 @@ impl Tool {
             Self::RedisCli => succeeds(Command::new("redis-cli").arg("--version")),
             Self::RedisServer => succeeds(Command::new("redis-server").arg("--version")),
             Self::PythonVenv => succeeds(Command::new("python3").args(["-c", "import ensurepip"])),
-            Self::Jdk => succeeds(Command::new("javac").arg("--version")),
+            Self::Jdk => succeeds(Command::new("javac").args(["--release", "25", "--version"])),
             Self::Maven => succeeds(Command::new("mvn").arg("--version")),
             Self::MariaDb => succeeds(Command::new(MARIADBD).arg("--version")),
             Self::MariaDbClient => succeeds(Command::new("mariadb").arg("--version")),

@@ -35,7 +35,7 @@ class Store:
         command = [self.binary, *arguments]
         subprocess.run(command, env=self.environment, check=True, stdout=subprocess.DEVNULL)
 
-    def serve(self, *options: str) -> "Server":
+    def serve(self, *options: str) -> Server:
         self._servers.append(Server(self, options))
         return self._servers[-1]
 

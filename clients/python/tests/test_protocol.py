@@ -18,7 +18,7 @@ def ids_in(data: bytes, count: int) -> list[int] | None:
         if response is None:
             return None
         ids = parse_batch(response, count).ids
-    except (ValueError, IdError):
+    except ValueError, IdError:
         return None
     expected = []
     for item in json.loads(data.partition(b"\r\n\r\n")[2])["ranges"]:

@@ -136,10 +136,10 @@ class Buffer:
         expires = monotonic() + self._max_age
         try:
             batch = self._transport.fetch(self._name, count, None, deadline)
-        except (Stopped, NotFound):
+        except Stopped, NotFound:
             self.discard()
             raise
-        except (Exhausted, InvalidRequest):
+        except Exhausted, InvalidRequest:
             if count == 1:
                 raise
             # Fewer IDs may be left, or this server may have a lower limit.

@@ -9,7 +9,7 @@ from contextlib import closing
 from functools import partial
 from math import ceil
 from time import monotonic
-from typing import NoReturn, Self, TypeVar
+from typing import NoReturn, Self
 
 from ._buffer import Buffer
 from ._connection import Server, Trust
@@ -18,8 +18,6 @@ from ._errors import InvalidRequest
 from ._fork import process_flag
 from ._protocol import Key, State, spell
 from ._transport import MAX_REQUESTS, HttpTransport, Transport
-
-_T = TypeVar("_T")
 
 # How many new connections to one URL should reach all servers behind a load balancer.
 _PROBES = 16
@@ -84,7 +82,7 @@ class Client:
         self._may_buffer = os.environ.get("AWS_LAMBDA_INITIALIZATION_TYPE") != "snap-start"
         self._last_session = _Session(self._new_transport(), self._timeout)
 
-    def sequence(self, name: str, *, buffered: bool = False) -> "Sequence":
+    def sequence(self, name: str, *, buffered: bool = False) -> Sequence:
         """Returns a sequence without contacting a server. `lseq create` must have created it.
 
         With `buffered`, `next_id` takes IDs from memory, and all such sequences of this client
@@ -233,7 +231,7 @@ class Sequence:
         text = None if key is None else spell(key)
         return self._client._session().transport.read(self._name, text, stored, self._deadline())
 
-    async def _in_thread(self, call: Callable[[Deadline], _T]) -> _T:
+    async def _in_thread[T](self, call: Callable[[Deadline], T]) -> T:
         # The deadline includes any wait for a thread.
         executor = self._client._session().executor
         return await asyncio.get_running_loop().run_in_executor(executor, call, self._deadline())

@@ -54,7 +54,7 @@ class Server:
     trust: Trust | None
 
     @classmethod
-    def parse(cls, url: str, password: str | None, trust: Trust | None) -> "Server":
+    def parse(cls, url: str, password: str | None, trust: Trust | None) -> Server:
         """Validates a URL. Errors do not repeat it, because it may contain a password."""
         if not re.fullmatch(r"https?://[!-~]+", url) or any(char in url for char in "@?#,"):
             raise ValueError(

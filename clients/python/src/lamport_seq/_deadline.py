@@ -55,7 +55,7 @@ class Deadline:
         """Like `extend`, but only if another request has waited for the disks during this call."""
         return self.waits.any_since(self._began) and self.extend()
 
-    def acquire(self, lock: "threading.Lock | threading.Semaphore") -> bool:
+    def acquire(self, lock: threading.Lock | threading.Semaphore) -> bool:
         """Waits for a lock that other requests hold. Returns False if the time is up."""
         while not lock.acquire(timeout=max(0.0, self.end - monotonic())):
             if not self.extend_if_held_up():

@@ -4,7 +4,6 @@ import json
 import re
 from dataclasses import dataclass
 from datetime import date, datetime
-from typing import TypeAlias
 from urllib.parse import quote
 from uuid import UUID
 
@@ -18,7 +17,8 @@ from ._errors import (
     Unavailable,
 )
 
-Key: TypeAlias = str | int | UUID | date
+# Not a `type` statement, so that it works with `isinstance`.
+Key = str | int | UUID | date
 """A value that selects one counter of a per-key sequence."""
 
 _MAX_TARGET = 4096

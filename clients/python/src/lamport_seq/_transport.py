@@ -7,14 +7,12 @@ from collections.abc import Callable
 from functools import partial
 from secrets import randbelow
 from time import monotonic
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ._connection import Pool, Server
 from ._deadline import Deadline
 from ._errors import Unavailable, UntrustedCertificate
 from ._protocol import Batch, Response, State, parse_batch, parse_state, target
-
-_T = TypeVar("_T")
 
 # The most requests that one client has in progress. Further callers wait for their turn.
 MAX_REQUESTS = 64
@@ -73,9 +71,9 @@ class HttpTransport:
         for pool in self._pools:
             pool.close()
 
-    def _call(
-        self, name: str, method: str, path: str, parse: Callable[[Response], _T], deadline: Deadline
-    ) -> _T:
+    def _call[T](
+        self, name: str, method: str, path: str, parse: Callable[[Response], T], deadline: Deadline
+    ) -> T:
         """Tries the servers in turn until the deadline, first the one that responded last.
 
         Any error but Unavailable is final. In particular, a server that has not yet noticed a

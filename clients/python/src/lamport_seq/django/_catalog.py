@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from secrets import token_hex
-from typing import Any, TypeAlias
+from typing import Any
 
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.models import Field
 
-AnyField: TypeAlias = "Field[Any, Any]"
+type AnyField = Field[Any, Any]
 
 VENDORS = ("postgresql", "mysql", "sqlite")
 SMALLINT, INT, BIGINT = 2**15 - 1, 2**31 - 1, 2**63 - 1

@@ -4,7 +4,7 @@ import unicodedata
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
@@ -13,8 +13,6 @@ from django.db.backends.utils import truncate_name
 
 from ._catalog import AnyField
 from ._settings import MANUAL, names, validate
-
-_M = TypeVar("_M", bound=type[models.Model])
 
 if TYPE_CHECKING:
     _BigIntegerField = models.BigIntegerField[int, int]
@@ -90,10 +88,14 @@ def declare_apps() -> None:
 
 
 @overload
-def lseq_id(sequence: _M, /) -> _M: ...
+def lseq_id[M: type[models.Model]](sequence: M, /) -> M: ...
 @overload
-def lseq_id(sequence: str | None = None, *, buffered: bool = True) -> Callable[[_M], _M]: ...
-def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | Callable[[_M], _M]:
+def lseq_id[M: type[models.Model]](
+    sequence: str | None = None, *, buffered: bool = True
+) -> Callable[[M], M]: ...
+def lseq_id[M: type[models.Model]](
+    sequence: M | str | None = None, *, buffered: bool = True
+) -> M | Callable[[M], M]:
     """A class decorator that gives a model's new rows their primary key from a sequence.
 
     It changes neither the model's fields nor an existing table. A row that has a key keeps it.
@@ -104,7 +106,7 @@ def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | 
         buffered: Whether to take IDs from memory, instead of making a request for each insert.
     """
 
-    def declare(model: _M) -> _M:
+    def declare(model: M) -> M:
         if not issubclass(model, models.Model):
             raise ImproperlyConfigured(
                 f"`@lseq_id` needs a model with a SQL table, which {model.__name__} is not; for a "

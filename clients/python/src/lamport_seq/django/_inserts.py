@@ -8,7 +8,7 @@ makes `save` try an UPDATE, which would overwrite a row if the sequence is behin
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import partial, wraps
-from typing import Any, TypeAlias
+from typing import Any
 
 from django.db import DatabaseError, IntegrityError, connections, transaction
 from django.db.models import AutoField, Max, Model, QuerySet
@@ -20,7 +20,7 @@ from ._local import is_serverless, uses_own_counter
 from ._settings import client
 
 # Runs one INSERT of some fields, and returns the rows of its RETURNING clause.
-_Statement: TypeAlias = Callable[[list[Model], list[AnyField]], list[Any]]
+type _Statement = Callable[[list[Model], list[AnyField]], list[Any]]
 
 
 def install() -> None:
@@ -29,7 +29,7 @@ def install() -> None:
 
     @wraps(insert)
     def insert_with_ids(
-        queryset: "QuerySet[Model]", objs: Any, fields: Any, *arguments: Any, **options: Any
+        queryset: QuerySet[Model], objs: Any, fields: Any, *arguments: Any, **options: Any
     ) -> Any:
         def statement(rows: list[Model], fields: list[AnyField]) -> Any:
             return insert(queryset, rows, fields, *arguments, **options)
@@ -49,7 +49,7 @@ class _Insert:
 
     def __init__(
         self,
-        table: "QuerySet[Model]",
+        table: QuerySet[Model],
         declared: dict[str, Column],
         statement: _Statement,
         may_conflict: bool,

@@ -17,7 +17,7 @@ from ._catalog import AnyField
 from ._declarations import concrete_models
 
 
-def successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | None":
+def successor(field: AnyField, migrations: list[ops.Migration]) -> AnyField | None:
     """Returns what a historical field is after `migrations`, or None if they remove it."""
     meta = field.model._meta
     if meta.auto_created:
@@ -49,7 +49,7 @@ def successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | N
     return next((each for each in fields if each.name == name), None)
 
 
-def _many_to_many_successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | None":
+def _many_to_many_successor(field: AnyField, migrations: list[ops.Migration]) -> AnyField | None:
     owner: Any = field.model._meta.auto_created
     for relation in owner._meta.local_many_to_many:
         if field.primary_key and relation.remote_field.through is field.model:

@@ -117,7 +117,7 @@ def _has_bare_fence(table: Table, name: str = "") -> bool:
         return False
     try:
         state = client().sequence(name or table.name)._state()
-    except (NotFound, Unavailable):
+    except NotFound, Unavailable:
         # An outage must not fail the check because of a sequence that nothing uses.
         return False
     return not state.dropped and is_fenced(table, state)

@@ -22,7 +22,7 @@ record Allocation(List<Range> ranges, boolean strict, long maxCount) {
     private static final BigInteger LARGEST_COUNT = BigInteger.valueOf(Integer.MAX_VALUE);
 
     long first() {
-        return ranges.get(0).first();
+        return ranges.getFirst().first();
     }
 
     long[] ids() {
@@ -47,7 +47,7 @@ record Allocation(List<Range> ranges, boolean strict, long maxCount) {
             require(steps[0].compareTo(BigInteger.valueOf(missing)) < 0, "there are too many IDs");
             require(
                     previous == null
-                            || increment.longValue() == ranges.get(0).increment()
+                            || increment.longValue() == ranges.getFirst().increment()
                                     && first.compareTo(previous) == increment.signum(),
                     "the ranges are out of order");
             long size = steps[0].longValue() + 1;

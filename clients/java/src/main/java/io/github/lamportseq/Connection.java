@@ -16,8 +16,7 @@ import java.net.Socket;
  * An HTTP/1.1 connection, which opens on first use. It has no timeouts: another thread ends an
  * exchange by closing it.
  *
- * <p>The pool of {@code java.net.http.HttpClient} cannot be bounded, emptied or, on Java 17,
- * closed.
+ * <p>The pool of {@code java.net.http.HttpClient} cannot be bounded or emptied.
  */
 final class Connection {
     private final Socket socket = new Socket(Proxy.NO_PROXY);
@@ -48,7 +47,7 @@ final class Connection {
     void close() {
         try {
             socket.close();
-        } catch (IOException ignored) {
+        } catch (IOException _) {
             // The socket is released even so.
         }
     }

@@ -75,12 +75,13 @@ public record KeyColumn(
 
     /** Returns the name in SQL of the sequence or counter table that Hibernate calls. */
     public Optional<String> counter() {
-        QualifiedName name = null;
-        if (generator instanceof SequenceStyleGenerator sequence) {
-            name = sequence.getDatabaseStructure().getPhysicalName();
-        } else if (generator instanceof TableGenerator table) {
-            name = (QualifiedName) field(TableGenerator.class, table, "physicalTableName");
-        }
+        QualifiedName name = switch (generator) {
+            case SequenceStyleGenerator sequence ->
+                    sequence.getDatabaseStructure().getPhysicalName();
+            case TableGenerator table ->
+                    (QualifiedName) field(TableGenerator.class, table, "physicalTableName");
+            case null, default -> null;
+        };
         return Optional.ofNullable(name)
                 .map(entity.getFactory().getSqlStringGenerationContext()::format);
     }

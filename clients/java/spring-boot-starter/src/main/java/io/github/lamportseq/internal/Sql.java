@@ -40,6 +40,6 @@ public record Sql(Connection connection) {
         Row<long[]> both = row -> row.getObject(1) == null
                 ? new long[0]
                 : new long[] {row.getLong(1), row.getLong(2)};
-        return query(query, both).get(0);
+        return query(query, both).getFirst();
     }
 }

@@ -28,9 +28,9 @@ import org.springframework.util.ClassUtils;
 public final class LseqAutoConfiguration {
     LseqAutoConfiguration() {
         String boot = SpringBootVersion.getVersion();
-        if (boot.matches("(2|3\\.[0-3])\\..*")) {
+        if (boot.matches("(2|3\\.[0-4])\\..*")) {
             throw new IllegalStateException("lamport-seq-spring-boot-starter does not support"
-                    + " Spring Boot " + boot + "; upgrade to 3.4 or later, or use IdClient alone");
+                    + " Spring Boot " + boot + "; upgrade to 3.5 or later, or use IdClient alone");
         }
     }
 

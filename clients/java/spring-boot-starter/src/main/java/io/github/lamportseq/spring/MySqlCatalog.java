@@ -21,7 +21,7 @@ final class MySqlCatalog extends Catalog {
     SqlName resolve(String table) throws SQLException {
         SqlName name = super.resolve(table);
         return sql.query("SELECT COALESCE(?, DATABASE())",
-                row -> new SqlName(row.getString(1), name.name()), name.schema()).get(0);
+                row -> new SqlName(row.getString(1), name.name()), name.schema()).getFirst();
     }
 
     /** A server's other databases usually belong to other applications. */

@@ -80,7 +80,7 @@ record Report(
                     findings.stream().filter(Finding::isFailure).map(Finding::toString).toList();
             var refusal = new IllegalStateException(
                     "the deployment check of @LseqId failed:\n  " + String.join("\n  ", failures),
-                    causes.isEmpty() ? null : causes.get(0));
+                    causes.isEmpty() ? null : causes.getFirst());
             causes.stream().skip(1).forEach(refusal::addSuppressed);
             throw refusal;
         }
