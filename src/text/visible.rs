@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory as _};
+
 /// Escapes invisible and bidirectional control characters in `line`, using Rust syntax.
 pub fn visible(line: &str) -> Cow<'_, str> {
     if !line.chars().any(is_hidden) {
@@ -24,8 +26,7 @@ pub fn visible(line: &str) -> Cow<'_, str> {
 pub fn is_hidden(c: char) -> bool {
     match c {
         ' '..='~' => false,
-        // Default-ignorable code points that Rust considers printable, and the blank Braille
-        // pattern.
+        // Default-ignorable letters and marks, and the blank Braille pattern.
         '\u{34f}'
         | '\u{115f}'
         | '\u{1160}'
@@ -37,8 +38,10 @@ pub fn is_hidden(c: char) -> bool {
         | '\u{fe00}'..='\u{fe0f}'
         | '\u{ffa0}'
         | '\u{e0100}'..='\u{e01ef}' => true,
-        // Prefix a letter, because `escape_debug` escapes a leading combining mark.
-        _ => ['x', c].iter().collect::<String>().escape_debug().nth(1) == Some('\\'),
+        _ => matches!(
+            c.general_category_group(),
+            GeneralCategoryGroup::Other | GeneralCategoryGroup::Separator
+        ),
     }
 }
 
