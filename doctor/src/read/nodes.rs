@@ -13,7 +13,7 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::{Options, now_us, unreadable};
 use crate::checks::SETTINGS;
@@ -33,10 +33,7 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
 /// Like [`read`], but first connects to the datacenters without replicas, which a new session
 /// leaves out. Their nodes coordinate requests when the replicas fail, so their settings matter.
 pub(super) async fn read_all_datacenters(store: &CqlStore, options: Options) -> Vec<Node> {
-    if Peer::all(store, options).iter().any(|peer| !peer.node.is_enabled()) {
-        // After a failure, those nodes count as unreachable.
-        _ = timeout(options.timeout, store.session().refresh_metadata()).await;
-    }
+    store.connect_remaining(Instant::now() + options.timeout).await;
     read(store, options).await
 }
 

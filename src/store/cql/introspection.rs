@@ -9,6 +9,7 @@ use scylla::serialize::row::SerializeRow;
 use scylla::statement::Consistency;
 use tokio::time::Instant;
 
+use super::connection::datacenters;
 use super::connection::host::Host;
 use super::connection::options::CqlOptions;
 use super::rows::OwnedRow;
@@ -46,6 +47,10 @@ pub trait CqlStoreExt {
         values: impl SerializeRow + Sync,
         deadline: Instant,
     ) -> Result<Vec<T>, StoreError>;
+
+    /// Connects to the datacenters that a new session leaves out. Their nodes count as unreachable
+    /// if that takes more than half of the time until `deadline`.
+    async fn connect_remaining(&self, deadline: Instant);
 
     /// Returns the node's address as shown in messages.
     fn name_of(node: &Node) -> String;
@@ -97,6 +102,10 @@ impl CqlStoreExt for CqlStore {
             query = query.on_node(node);
         }
         query.rows_with(cql, values).await
+    }
+
+    async fn connect_remaining(&self, deadline: Instant) {
+        datacenters::connect_remaining(&self.executor.session, deadline).await;
     }
 
     fn name_of(node: &Node) -> String {

@@ -3,10 +3,11 @@
 //! Clients use the answers to notice restarts that may have lost writes, which is called *watching*
 //! the cluster. A node is *silent* if it has not reported its status.
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::CqlStore;
+use super::connection::first_attempt;
 use super::schema::query::Query;
 use super::sync_period::{self, Periods};
 use super::topology::Coordinator;
@@ -37,10 +38,15 @@ impl CqlStore {
 
         let executor = &topology.executor;
         let product = *lock(&self.executor.product);
+        // A node that the driver has only just added gets half of the time to connect.
+        let connected_by = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
         let mut requests = Vec::new();
         for node in topology.targets() {
             let query = move || Query::new(executor, deadline).on_node(node);
-            requests.push(read_node(query, product, previous));
+            requests.push(async move {
+                _ = timeout_at(connected_by, first_attempt::ended(&executor.session, node)).await;
+                read_node(query, product, previous).await
+            });
         }
         let responses = join_all(requests).await;
 

@@ -18,6 +18,7 @@ use scylla::cluster::metadata::{Peer, Strategy};
 use scylla::policies::host_filter::HostFilter;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::first_attempt;
 use super::translator::AddressMap;
 use crate::runtime::concurrent::spawn;
 use crate::runtime::lock;
@@ -77,6 +78,7 @@ impl DatacenterFilter {
         if !is_complete {
             lock(&self.state).needed.extend(missing);
             is_complete = refresh(session).await;
+            first_attempt::all_ended(session).await;
         }
 
         lock(&self.state).is_open = true;
@@ -137,10 +139,14 @@ pub(super) fn connect_remaining_later(session: &Arc<Session>) {
 /// Connects to the nodes that the session has left out. Waits for at most half of the time until
 /// `deadline`, after which the driver continues in the background.
 pub(in crate::store::cql) async fn connect_remaining(session: &Session, deadline: Instant) {
-    if has_left_out_nodes(session) {
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        _ = timeout_at(deadline - time_left / 2, refresh(session)).await;
-    }
+    let connect = async {
+        if has_left_out_nodes(session) {
+            refresh(session).await;
+        }
+        first_attempt::all_ended(session).await;
+    };
+    let time_left = deadline.saturating_duration_since(Instant::now());
+    _ = timeout_at(deadline - time_left / 2, connect).await;
 }
 
 fn has_left_out_nodes(session: &Session) -> bool {

@@ -3,6 +3,7 @@
 mod auth;
 mod contact_points;
 pub(super) mod datacenters;
+pub(super) mod first_attempt;
 pub(super) mod host;
 pub(super) mod options;
 mod probe;
