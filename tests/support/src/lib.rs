@@ -64,7 +64,8 @@ pub fn certificate(name: &str) -> PathBuf {
 /// `cargo test` builds the examples only if no target is selected, so this builds a missing one.
 pub fn example(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let output = test.parent().unwrap().parent().unwrap();
+    // Cargo puts a test in `OUTPUT/build/PACKAGE/HASH/out`.
+    let output = test.ancestors().nth(5).unwrap();
     let example = output.join("examples").join(name);
     if !example.exists() {
         let directory = output.file_name().unwrap().to_str().unwrap();
