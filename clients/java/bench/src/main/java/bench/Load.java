@@ -41,7 +41,7 @@ final class Load {
     }
 
     private static long waitsOfThisThread() {
-        long thread = Thread.currentThread().getId();
+        long thread = Thread.currentThread().threadId();
         return ManagementFactory.getThreadMXBean().getThreadInfo(thread).getWaitedCount();
     }
 }
