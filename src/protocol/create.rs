@@ -11,11 +11,11 @@ use uuid::Uuid;
 use super::checks::Opened;
 use super::handle::StoreHandleExt as _;
 use super::replicas::soon;
-use super::retry::{Retry, halfway_to};
+use super::retry::Retry;
 use super::{Answer, IfDown, Protocol};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Declaration, Urgency, Verdict, refused};
-use crate::runtime::{Backoff, boxed};
+use crate::runtime::{Backoff, boxed, halfway_to};
 use crate::store::{Hearing, Partition, Reply, Row, StoreError, Swapped};
 use crate::values::Definition;
 

@@ -11,9 +11,9 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use super::Protocol;
-use super::retry::{Retry, halfway_to};
+use super::retry::Retry;
 use crate::error::{Error, StopCause};
-use crate::runtime::boxed;
+use crate::runtime::{boxed, halfway_to};
 use crate::store::cql::CqlStore;
 use crate::store::cql::scan::{Column, look_up};
 use crate::values::IdRange;

@@ -12,9 +12,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Protocol;
 use super::kept_turn::{KeptTurn, MAX_TURN, turn_length};
-use super::retry::halfway_to;
-use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
+use crate::runtime::{boxed, halfway_to};
 use crate::store::{StoreError, Ticket, WaitingList};
 use crate::values::SequenceName;
 

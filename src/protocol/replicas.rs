@@ -10,10 +10,9 @@ use futures_util::TryFutureExt as _;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::retry::halfway_to;
 use super::{Protocol, Retry};
 use crate::error::Error;
-use crate::runtime::boxed;
+use crate::runtime::{boxed, halfway_to};
 use crate::store::{DurableWatermark, Replicas, Row, StoreError};
 
 /// How long to wait for a read that the client can do without. One stalled replica delays it.

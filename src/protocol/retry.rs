@@ -111,8 +111,3 @@ impl Retry {
         self.began.elapsed()
     }
 }
-
-/// Returns the deadline of a step that must leave half of the remaining time to later ones.
-pub(super) fn halfway_to(deadline: Instant) -> Instant {
-    Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2
-}

@@ -27,3 +27,8 @@ pub(crate) fn end_of(wait: Duration) -> Result<Instant, Error> {
 
 /// How far a store may overrun a deadline before the call is abandoned.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
+
+/// Returns the deadline of a step that must leave half of the remaining time to later ones.
+pub(crate) fn halfway_to(deadline: Instant) -> Instant {
+    Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2
+}

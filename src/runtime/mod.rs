@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::backoff::Backoff;
 pub(crate) use self::clock::{Clock, OsClock, sleep_interval};
-pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
+pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of, halfway_to};
 pub(crate) use self::erased::Erased;
 pub(crate) use self::fork::Creator;
 pub use self::lock::lock;

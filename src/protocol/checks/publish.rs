@@ -13,10 +13,9 @@ use super::restore::{Survey, can_be_witness, stop_all_if_restored};
 use crate::error::{Error, StopCause};
 use crate::evidence::Announcement;
 use crate::protocol::handle::{SequenceState, StoreHandle};
-use crate::protocol::retry::halfway_to;
 use crate::protocol::{Protocol, Retry};
-use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
+use crate::runtime::{boxed, halfway_to};
 use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 
 /// The longest that publishing may delay the error for a stop.

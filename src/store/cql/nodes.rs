@@ -12,7 +12,7 @@ use super::schema::query::Query;
 use super::sync_period::{self, Periods};
 use super::topology::Coordinator;
 use crate::runtime::concurrent::join_all;
-use crate::runtime::lock;
+use crate::runtime::{halfway_to, lock};
 use crate::server::Product;
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused, unwatchable};
 
@@ -39,7 +39,7 @@ impl CqlStore {
         let executor = &topology.executor;
         let product = *lock(&self.executor.product);
         // A node that the driver has only just added gets half of the time to connect.
-        let connected_by = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        let connected_by = halfway_to(deadline);
         let mut requests = Vec::new();
         for node in topology.targets() {
             let query = move || Query::new(executor, deadline).on_node(node);

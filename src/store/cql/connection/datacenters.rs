@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::first_attempt;
 use super::translator::AddressMap;
 use crate::runtime::concurrent::spawn;
-use crate::runtime::lock;
+use crate::runtime::{halfway_to, lock};
 
 /// The time until a session connects to the other datacenters, and between attempts to do so.
 const BACKGROUND_DELAY: Duration = Duration::from_secs(10);
@@ -145,8 +145,7 @@ pub(in crate::store::cql) async fn connect_remaining(session: &Session, deadline
         }
         first_attempt::all_ended(session).await;
     };
-    let time_left = deadline.saturating_duration_since(Instant::now());
-    _ = timeout_at(deadline - time_left / 2, connect).await;
+    _ = timeout_at(halfway_to(deadline), connect).await;
 }
 
 fn has_left_out_nodes(session: &Session) -> bool {

@@ -28,7 +28,7 @@ use self::members::Members;
 use super::executor::Executor;
 use super::{CqlOptions, CqlStore, connection};
 use crate::error::Error;
-use crate::runtime::lock;
+use crate::runtime::{halfway_to, lock};
 use crate::store::cql::CqlStoreExt as _;
 use crate::store::{Nodes, StoreError};
 
@@ -156,9 +156,8 @@ impl Discovery {
         if !members.unknown_to(&driver).is_empty() {
             // The system tables list nodes that the driver does not know, so search for them. Wait
             // for only half of the caller's time; a slower search continues, for a later call.
-            let time_left = deadline.saturating_duration_since(Instant::now());
             let search = self.clone().find_missing_nodes(members.ids.len());
-            drop(timeout_at(deadline - time_left / 2, self.main.liveness.spawn(search)).await);
+            drop(timeout_at(halfway_to(deadline), self.main.liveness.spawn(search)).await);
         }
 
         // The search may have refreshed the metadata, or opened another session.
