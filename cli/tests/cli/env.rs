@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 pub(crate) use test_support::assert_distinct;
@@ -251,7 +251,8 @@ pub(crate) fn finish(child: Child) -> Output {
 
 /// Polls `condition` until it holds. Panics after two minutes.
 pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..12_000 {
+    let deadline = Instant::now() + Duration::from_mins(2);
+    while Instant::now() < deadline {
         if condition() {
             return;
         }
