@@ -63,7 +63,7 @@ pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
     Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(!excessive.is_empty()))
 }
 
-/// Reports roles that can reserve IDs but cannot use the `watermarks` table.
+/// Reports roles that can modify the sequences but cannot use the `watermarks` table.
 pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
     // Without a cluster and a login, there are no privileges to check.
     let Ok((Cluster { keyspace, .. }, role)) = role(facts) else { return Vec::new() };
@@ -96,15 +96,17 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
     }
 
     let problem = format!(
-        "clients may miss lost writes: {} can reserve IDs but cannot use {}",
+        "allocation fails for {}, which can modify the sequences but cannot use {}",
         join_names(&roles),
         keyspace.watermarks
     );
-    found.extend(Draft::new(problem, Fix::run(grants)).advice().when(!roles.is_empty()));
+    // Another role need not belong to a client.
+    let draft = Draft::new(problem, Fix::run(grants)).advice_if(!roles.contains(&&role.name));
+    found.extend(draft.when(!roles.is_empty()));
     found
 }
 
-/// Returns the grants on `watermarks` that `role` lacks, or none if it cannot reserve IDs.
+/// Returns the grants on `watermarks` that `role` lacks, or none if it cannot modify `counters`.
 fn watermark_grants(role: &str, permissions: &[&Permission], keyspace: &Keyspace) -> Vec<String> {
     let has = |privilege: &str, table: &str| {
         let table = format!("<table {}>", table.replace('"', ""));

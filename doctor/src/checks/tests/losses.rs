@@ -26,7 +26,9 @@ fn client_role_needs_to_write_watermarks() {
         permission("shop", "MODIFY", "<table shop.counters>"),
         permission("shop", "SELECT", "<keyspace shop>"),
     ]);
-    assert_eq!(facts.only_finding().mend, ["GRANT MODIFY ON shop.watermarks TO shop;"]);
+    let finding = facts.only_finding();
+    assert_eq!(finding.level, Level::Outage);
+    assert_eq!(finding.mend, ["GRANT MODIFY ON shop.watermarks TO shop;"]);
     let inherited = permission("parent", "MODIFY", "<table shop.watermarks>");
     facts.role().own.as_mut().unwrap().push(inherited);
     assert_eq!(facts.findings(), []);
@@ -38,7 +40,7 @@ fn read_only_role_checks_the_grants_of_client_roles() {
     facts.role().on_counters = Ok(vec![permission("App", "MODIFY", "<table shop.counters>")]);
     facts.role().on_watermarks = Ok(Vec::new());
     let grant = "GRANT SELECT ON shop.watermarks TO \"App\";";
-    facts.assert_finding("watermark-unavailable", Level::Advice, "App can reserve IDs", grant);
+    facts.assert_finding("watermark-unavailable", Level::Advice, "fails for App", grant);
 }
 
 #[test]
