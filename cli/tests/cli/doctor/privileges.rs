@@ -138,6 +138,8 @@ fn secured_doctor_fixes_under_replicated_system_auth() {
 #[ignore = "secured: needs a Cassandra with password and TLS"]
 fn secured_revoking_access_to_reservation_records_loses_no_ids() {
     prepared();
+    // With every grant, the client sees that the nodes are durable, and announces no wait.
+    administer(&grants());
     let client = env("lseq_client", "change me").with("RUST_LOG", "lamport_seq=warn");
     let mut lseq = client.spawn(&["alloc", "orders", "--count", "3000", "--block", "1"]);
     let ids = BufReader::new(lseq.stdout.take().unwrap()).lines();

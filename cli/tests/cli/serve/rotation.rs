@@ -50,6 +50,8 @@ fn secured_rotation_and_rolling_restart_fail_no_request() {
     administer(&[
         format!("CREATE ROLE {role} WITH LOGIN = true AND PASSWORD = 'old'"),
         format!("GRANT ALL ON ALL KEYSPACES TO {role}"),
+        // That does not include the system's keyspaces.
+        format!("GRANT SELECT ON system_views.settings TO {role}"),
     ]);
     install_credentials(&env, "old");
     env.ok(&["init", "--rf", "3", "-q"]);
