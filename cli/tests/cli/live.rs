@@ -303,8 +303,10 @@ fn assert_matches_sqlite(commands: &str) {
         let expected =
             on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
         // Only a cluster with a periodic commit log prints these.
-        let wait = "note: waiting until the change is on the cluster's disks (about 15 s)\n";
-        let shown = live.run(&words).replace(wait, "");
+        let wait =
+            |what| format!("note: waiting until {what} on the cluster's disks (about 15 s)\n");
+        let shown = live.run(&words).replace(&wait("the change is"), "");
+        let shown = shown.replace(&wait("the new sequence is"), "");
         assert_eq!(shown.trim_end_matches("--- exit 0\n"), expected, "{command}");
     }
 }

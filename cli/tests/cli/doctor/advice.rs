@@ -51,11 +51,13 @@ fn check_cassandra(found: &[Value], stock: bool) {
     let (reports_settings, has_paxos_v2) = (version >= [4, 0], version >= [4, 1]);
     let (periodic, paxos_v1) = (stock || !reports_settings, stock || !has_paxos_v2);
     let balances_reads = stock && reports_settings && topology().nodes > 1;
-    let danger = periodic.then_some("commitlog-periodic");
-    let advice = [paxos_v1.then_some("paxos-v1"), balances_reads.then_some("read-balancing")];
-    assert_eq!(ids(found, &["danger"]), BTreeSet::from_iter(danger), "{found:#?}");
+    let advice = [
+        periodic.then_some("commitlog-periodic"),
+        paxos_v1.then_some("paxos-v1"),
+        balances_reads.then_some("read-balancing"),
+    ];
     assert_eq!(ids(found, &["advice"]), advice.into_iter().flatten().collect(), "{found:#?}");
-    assert!(ids(found, &["outage"]).is_empty(), "{found:#?}");
+    assert!(ids(found, &["danger", "outage"]).is_empty(), "{found:#?}");
 
     let finding = |id| with_id(found, id).remove(0);
     if periodic && reports_settings {
