@@ -208,8 +208,8 @@ impl Run<'_> {
         if recovery.is_in_doubt() && !args.incomplete {
             self.note(
                 "the evidence may be incomplete, so sequences move by the margin even if no source \
-                 shows them to be behind; --complete avoids these gaps, unless the recovery has \
-                 already begun",
+                 shows them to be behind; if it shows every reservation and the recovery has not \
+                 begun, --complete avoids these gaps",
             );
         }
 
