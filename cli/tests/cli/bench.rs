@@ -348,7 +348,7 @@ fn real_time_per_key_runs_each_workload_without_a_baseline_on_sqlite() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_per_key_bench_compares_with_the_baseline() {
-    let live = crate::live::Live::ready();
+    let live = crate::live::Live::ready_for_keys();
     // Rates are rounded, so their ratio is inexact if they are small.
     let is_consistent = |row: &Value| {
         let expected = figure(row, "ids_per_second") / figure(row, "baseline_ids_per_second");

@@ -53,6 +53,13 @@ impl Live {
         live
     }
 
+    /// Like [`ready`](Self::ready), but allows per-key sequences on nodes with default settings too.
+    pub(crate) fn ready_for_keys() -> Self {
+        let live = Self::new();
+        live.env.ok(&["init", "--rf", &replicas().to_string(), "--allow-unsafe-keys", "-q"]);
+        live
+    }
+
     pub(crate) fn keyspace(&self) -> &str {
         &self.keyspace
     }

@@ -79,7 +79,7 @@ fn keys_that_cannot_be_compared_do_not_pass() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_keys_are_sampled_and_hide_no_lost_creation_record() {
-    let live = Live::ready();
+    let live = Live::ready_for_keys();
     let (env, keyspace) = (&live.env, live.keyspace());
     create(env, 20);
     let stray_record = "(name, created) VALUES ('tickets:k1', uuid()) IF NOT EXISTS";

@@ -8,7 +8,7 @@ const UUID: &str = "5b6962dd-3f90-11e7-8f61-eabfa4a803e2";
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_per_key_truncation_is_found_and_recovered_from_data() {
-    let live = Live::ready();
+    let live = Live::ready_for_keys();
     let (env, keyspace) = (&live.env, format!("\"{}\"", live.keyspace()));
     let execute = |statements: &[&str]| {
         let statements = statements.iter().map(|cql| cql.replace('$', &keyspace));

@@ -60,7 +60,7 @@ fn real_time_per_key_numbers_are_consecutive_across_servers_and_restarts() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_per_key_numbers_are_consecutive_across_servers_and_restarts() {
-    assert_consecutive_across_servers_and_restarts(&Live::ready().env);
+    assert_consecutive_across_servers_and_restarts(&Live::ready_for_keys().env);
 }
 
 #[test]
