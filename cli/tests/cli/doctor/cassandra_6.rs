@@ -50,11 +50,18 @@ fn accord_tables_are_avoided_and_refused() {
 fn s17_recreated_cluster_is_not_a_rollback() {
     let node = Node::find(1);
     let live = Live::new();
-    for _ in 0..2 {
+    let recreate_cluster = || {
         erase(&node);
         node.restart().unwrap();
         live.env.ok(&["init", "-q"]);
-        let alloc = ["alloc", "orders", "--create", "--watermark-dir", "watermarks"];
-        assert_eq!(live.env.ok(&alloc), "1\n");
-    }
+    };
+    let alloc = ["alloc", "orders", "--create", "--watermark-dir", "watermarks"];
+    recreate_cluster();
+    assert_eq!(live.env.ok(&alloc), "1\n");
+
+    // With the same address and token, the host cannot tell the node from the former one.
+    recreate_cluster();
+    live.env.fails(1, "in tables that were dropped", &alloc);
+    live.env.ok(&["create", "orders", "--start=1", "--watermark-dir", "watermarks"]);
+    assert_eq!(live.env.ok(&alloc), "1\n");
 }
