@@ -118,7 +118,7 @@ pub enum Concern {
     KeysFailed(u64),
     /// A margin was given, but nothing is behind its evidence. Contains the way to skip the IDs.
     #[error(
-        "--margin was not applied, because no evidence shows lost writes; to skip IDs anyway, {0}"
+        "no margin was applied, because no evidence shows lost writes; to skip IDs anyway, {0}"
     )]
     MarginNotApplied(String),
     /// Few IDs remain, so the default margin is only this many.
