@@ -52,12 +52,16 @@ impl Run {
             run.arguments.retain(|given| ["--all-watermarks", "--yes"].contains(&given.as_str()));
             run.arguments.insert(0, sequence.to_owned());
         }
-        run.arguments.extend((!options.is_empty()).then(|| options.to_owned()));
+        if !options.is_empty() {
+            run.add(options);
+        }
         run
     }
 
     fn has(&self, argument: &str) -> bool {
-        self.arguments.iter().any(|given| given == argument)
+        self.arguments
+            .iter()
+            .any(|given| given == argument || given.split(' ').any(|word| word == argument))
     }
 
     fn add(&mut self, option: &str) {
@@ -208,7 +212,7 @@ impl Operator {
                 run.add("--yes");
                 ("--yes", Remedy::Repeat)
             }
-            "unanswered" => {
+            "unanswered" | "margin-not-applied" => {
                 run.is_answered = true;
                 ("--incomplete", Remedy::Repeat)
             }
