@@ -71,7 +71,7 @@ fn redis_request(random: &mut Rng) -> String {
         2 | 3 => format!("GET {stored}"),
         4 => format!("MGET {stored} tickets:a"),
         5 => format!("EXISTS {name}"),
-        6 => format!("SET {name} 7 NX"),
+        6 => format!("SET {stored} 7 NX"),
         7 => format!("DEL {name}"),
         8 => format!("HELLO {}", random.u8(2..4)),
         9 => format!("ECHO {}", random.u32(..)),
