@@ -55,7 +55,8 @@ With --leases, clients repeatedly acquire a lease and increment a row that check
 token. The run fails on a lost update, an accepted stale token, overlapping holders, or a row that
 makes no progress for two TTLs after a fault heals.
 
-If the next fault begins before a sequence or row has recovered, its time counts from then.
+If the next fault begins before a sequence or row has recovered, its time counts from then. If
+that fault kills or pauses a node, the 20 s until the cluster regards the node as down do not count.
 
 `partition` and `clock` require Linux, root, nftables, faketime and the Maven backend.")]
 pub(crate) struct Options {

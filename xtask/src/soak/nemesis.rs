@@ -23,6 +23,8 @@ const CLOCK_SLACK: Duration = Duration::from_millis(500);
 pub(super) const RECOVERY_PERIOD: Duration = Duration::from_secs(15);
 /// The time budgeted for killing and restarting a node.
 const LONGEST_STEP: Duration = Duration::from_secs(45);
+/// How long Cassandra takes to regard a failed node as down.
+const DETECTION_TIME: Duration = Duration::from_secs(20);
 
 /// The faults injected so far.
 #[derive(Default)]
@@ -39,6 +41,8 @@ pub(super) struct FaultLog {
 pub(super) struct HealedFault {
     pub(super) began: u64,
     pub(super) healed: u64,
+    /// How long after its start clients wait by design, because a replica is silent (S42, L11).
+    pub(super) expected_wait: Duration,
     pub(super) description: String,
 }
 
@@ -136,7 +140,12 @@ impl Nemesis<'_> {
             }
         }
 
-        injected.healed.push(HealedFault { began, healed: self.recorder.now(), description });
+        let expected_wait = match (&step.target, step.kind) {
+            (Target::Node(_), FaultKind::Kill | FaultKind::Pause) => DETECTION_TIME,
+            _ => Duration::ZERO,
+        };
+        let healed = self.recorder.now();
+        injected.healed.push(HealedFault { began, healed, expected_wait, description });
         *injected.faults.entry(step.kind).or_default() += 1;
 
         // Wait for the node to rejoin before injecting the next fault.

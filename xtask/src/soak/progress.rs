@@ -113,23 +113,26 @@ impl Progress {
     /// reservation, or to `end` if there is none.
     ///
     /// The next fault can begin before a sequence has recovered, such as during the takeover of a
-    /// lease. Their delays then add up, so the time counts from the start of that fault instead, or
-    /// from its healing if the stall lasts that long.
+    /// lease. Their delays then add up, so the time counts from the end of that fault's expected
+    /// wait instead, or from its healing if the stall lasts that long.
     pub(super) fn longest_after(&self, faults: &[HealedFault], end: u64) -> Option<Stall> {
         let stalls = faults.iter().enumerate().flat_map(|(index, fault)| {
             let next_fault = faults.get(index + 1);
             self.reserved.iter().filter_map(move |(sequence, times)| {
                 let resumed = times.partition_point(|time| *time < fault.healed);
                 let resumed = times.get(resumed).copied().unwrap_or(end);
-                let (since, description) = match next_fault {
-                    Some(next) if resumed > next.healed => return None,
-                    Some(next) if resumed > next.began => {
-                        (next.began, format!("{sequence} during {}", next.description))
-                    }
-                    _ => (fault.healed, format!("{sequence} after {}", fault.description)),
-                };
-                let duration = Duration::from_nanos(resumed.saturating_sub(since));
-                Some(Stall { duration, description })
+                let time_since = |start| Duration::from_nanos(resumed.saturating_sub(start));
+                match next_fault {
+                    Some(next) if resumed > next.healed => None,
+                    Some(next) if resumed > next.began => Some(Stall {
+                        duration: time_since(next.began).saturating_sub(next.expected_wait),
+                        description: format!("{sequence} during {}", next.description),
+                    }),
+                    _ => Some(Stall {
+                        duration: time_since(fault.healed),
+                        description: format!("{sequence} after {}", fault.description),
+                    }),
+                }
             })
         });
         stalls.max_by_key(|stall| stall.duration)
@@ -187,8 +190,12 @@ mod tests {
     }
 
     fn fault(description: &str, began: u64, healed: u64) -> HealedFault {
-        let description = description.to_owned();
-        HealedFault { began: began * SECOND, healed: healed * SECOND, description }
+        HealedFault {
+            began: began * SECOND,
+            healed: healed * SECOND,
+            expected_wait: Duration::ZERO,
+            description: description.to_owned(),
+        }
     }
 
     #[test]
@@ -234,6 +241,20 @@ mod tests {
         assert_eq!(longest(11), (6, "row 1 during kill".to_owned()));
         // The row must still recover while the node is down.
         assert_eq!(longest(25), (20, "row 1 during kill".to_owned()));
+    }
+
+    #[test]
+    fn the_wait_for_a_silent_replica_is_no_stall() {
+        let kill = HealedFault { expected_wait: Duration::from_secs(20), ..fault("kill", 5, 45) };
+        let faults = [fault("restart-client", 0, 0), kill];
+        let longest = |resumed: u64| {
+            let mut progress = Progress::default();
+            progress.add("row 1", resumed * SECOND);
+            progress.add("row 1", 45 * SECOND);
+            progress.longest_after(&faults, 60 * SECOND).unwrap().duration.as_secs()
+        };
+        assert_eq!(longest(20), 0);
+        assert_eq!(longest(40), 15);
     }
 
     #[test]
