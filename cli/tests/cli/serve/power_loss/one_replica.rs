@@ -130,7 +130,10 @@ fn three_nodes_files_a_rolling_restart_skips_none_of_many_sequences() {
     let host = live.new_env();
     let server = Served::start_exactly(host.command(&[]), ["serve"].into_iter());
     wait_until("the first ID", || server.client().request("INCR s0") == ":1");
-    for node in all_nodes() {
+
+    // Cassandra never waits for gossip on 127.0.0.1, which leaves no time for a pass. The first node
+    // has that address, so it restarts last.
+    for node in all_nodes().into_iter().rev() {
         drop(stop_cleanly(node).with_gossip_wait());
     }
     wait_until("the nodes respond", || unreachable_nodes(&server).is_some_and(|it| it == "0"));
