@@ -99,3 +99,40 @@ impl Restarts {
         self.ring_changes_read = pass.ring_changes.unwrap_or(self.ring_changes_read);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RESTARTED: Uuid = Uuid::from_u128(0);
+
+    /// Polls three nodes at the time `now`, of which the first has `started` or is silent.
+    fn poll(restarts: &mut Restarts, now: u16, started: Option<i64>) -> Nodes {
+        let status =
+            |started| NodeStatus::new(started, now.into(), NodeStatus::DEFAULT_SYNC_PERIOD);
+        let statuses = [started, Some(1), Some(1)].map(|started| started.map(status));
+        let all = (0..).map(Uuid::from_u128).zip(statuses).collect();
+        let nodes = Nodes { replicas: 3, all, ..Nodes::default() };
+
+        let now = Duration::from_secs(now.into());
+        restarts.observe(&nodes, now, now);
+        nodes
+    }
+
+    #[test]
+    fn s38_an_early_pass_that_ends_after_the_first_response_counts_if_it_followed_the_start() {
+        for (started, is_repaired) in [(107, true), (109, false), (111, false)] {
+            let mut restarts = Restarts::default();
+            poll(&mut restarts, 90, Some(1));
+            let nodes = poll(&mut restarts, 110, None);
+            let pass = restarts.early_pass(RESTARTED, &nodes, Duration::from_secs(110));
+
+            poll(&mut restarts, 115, Some(started));
+            assert_eq!(restarts.unrepaired(), [RESTARTED].into());
+
+            restarts.finish(&pass, Duration::from_secs(116));
+            poll(&mut restarts, 116, Some(started));
+            assert_eq!(restarts.unrepaired().is_empty(), is_repaired, "started at {started}");
+        }
+    }
+}

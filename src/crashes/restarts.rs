@@ -208,19 +208,22 @@ impl Restarts {
         let can_lose = could_lose || self.may_lose();
         let clocks = Clocks::of(nodes);
         for (id, status) in nodes.responses() {
-            let early_pass = self.early_passes.remove(&id);
-            if !can_lose || before.get(&id).is_some_and(|old| old.started == status.started) {
-                continue;
+            if can_lose && before.get(&id).is_none_or(|old| old.started != status.started) {
+                self.starts.open(id, clocks.start_of(status), groups, |id| before.contains_key(id));
             }
 
-            self.starts.open(id, clocks.start_of(status), groups, |id| before.contains_key(id));
             // After a change of the ring, a node that has crashed too may be gone.
-            let counts =
-                |pass: &EarlyPass| pass.follows(&status, arrived) && !self.has_other_ring();
-            if let Some(pass) = early_pass.filter(counts) {
+            if let Some(pass) = self.early_passes.get(&id)
+                && pass.follows(&status, arrived)
+                && !self.has_other_ring()
+            {
                 self.starts.repair(id, &pass.steady);
             }
         }
+
+        // A slow poll may fail to show that a pass has followed the start, so later ones try again.
+        let open = self.starts.nodes();
+        self.early_passes.retain(|id, _| nodes.is_silent(*id) || open.contains(id));
     }
 
     /// Returns the `hidden` nodes, and the silent partners of the open starts.

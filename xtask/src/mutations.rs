@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 180] = [
+const MUTATIONS: [(&str, CaughtBy); 181] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -167,6 +167,7 @@ const MUTATIONS: [(&str, CaughtBy); 180] = [
     ("pass-early-beside-suspect", CaughtBy::RuleTests),
     ("pass-early-omitted", CaughtBy::RuleTests),
     ("pass-early-outlasts-start", CaughtBy::RuleTests),
+    ("pass-early-too-soon", CaughtBy::RuleTests),
     ("pass-recorded-early", CaughtBy::RuleTests),
     ("pass-unawaited", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),

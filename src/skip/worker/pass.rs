@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
 use super::Worker;
@@ -25,6 +25,9 @@ use crate::values::SequenceName;
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// The pause between two tests of whether a silent node serves as a replica.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// The time from that node's first answer to its pass. Its uptime must later prove that the pass has
+/// followed its start, and rounding can hide this much of it.
+const EARLY_PASS_DELAY: Duration = Duration::from_secs(2);
 /// How many names are tried to find a row of a certain node.
 const PROBE_NAMES: u32 = 10_000;
 
@@ -62,14 +65,16 @@ impl Worker {
             let silent = nodes.silent_ids();
             were_down.retain(|id| silent.contains(id));
             let probes = join_all(silent.iter().map(|id| is_serving(replicas, &nodes, *id))).await;
+            let due = Instant::now() + EARLY_PASS_DELAY;
 
             for (id, is_serving) in silent.into_iter().zip(probes) {
                 if !is_serving {
                     were_down.insert(id);
-                } else if were_down.remove(&id)
-                    && let Some(pass) = self.guard.early_pass(id)
-                {
-                    self.make_pass(&pass).await;
+                } else if were_down.remove(&id) {
+                    sleep_until(due).await;
+                    if let Some(pass) = self.guard.early_pass(id) {
+                        self.make_pass(&pass).await;
+                    }
                 }
             }
         }

@@ -170,6 +170,11 @@ impl Large {
         sleep(5 * SECOND).await;
         let started = self.cluster.now();
         sleep(6 * SECOND).await;
+        self.serve_unseen(nodes, started);
+    }
+
+    /// Lets nodes with this start time serve as replicas from now on.
+    fn serve_unseen(&self, nodes: &[usize], started: i64) {
         self.sync();
 
         let mut state = self.cluster.state();

@@ -402,6 +402,29 @@ async fn s38_a_rolling_restart_without_pauses_skips_none_of_many_sequences() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s38_a_rolling_restart_skips_nothing_if_nodes_serve_right_after_their_start() {
+    // Start times are whole seconds, so the result could depend on the fraction.
+    for tenths in 0..10 {
+        let large = Large::start(3, 3).await;
+        let text = large.create_on(0, Definition::default()).await;
+        let _server = large.serve(large.cluster.connect(), &[&text]).await;
+        sleep(MINUTE).await;
+
+        for node in 0..3 {
+            large.sync();
+            large.lose_power(&[node]);
+            sleep(10 * SECOND + tenths * SECOND / 10).await;
+            large.serve_unseen(&[node], large.cluster.now());
+            sleep(8 * SECOND).await;
+            large.reveal();
+        }
+
+        sleep(MINUTE).await;
+        assert_eq!(large.skips(&text).await, 0, "{tenths} tenths");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn s38_an_early_pass_does_not_excuse_nodes_that_have_crashed_together() {
     for is_first_revealed in [false, true] {
         let large = Large::start(3, 3).await;
