@@ -28,6 +28,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.1.7", "411c854b"),
     ("0.1.8", "02feff46"),
     ("0.1.9", "cc780cf1"),
+    ("0.2.0", "810a71a5"),
 ];
 
 /// The commit of the last release.
