@@ -219,13 +219,13 @@ impl Soak {
         Ok(Self { binary: Some(binary), ..Self::brief_in(history_dir(None)?) })
     }
 
-    /// Returns the soak of `cargo xtask check matrix`, with about one fault of each kind.
-    pub(crate) fn minimal(version: Version, binary: Option<PathBuf>) -> anyhow::Result<Self> {
+    /// Returns the same soak for one version of `cargo xtask check matrix`. In a shorter one, the
+    /// few faults can miss every write, which fails the run.
+    pub(crate) fn brief_on(version: Version, binary: Option<PathBuf>) -> anyhow::Result<Self> {
         // Keep the histories of a failed version while the next one runs.
         let dir = paths::workspace().join(format!("target/soak-{version}"));
         paths::make_empty(&dir)?;
-        let duration = MIN_DURATION + RECOVERY_PERIOD;
-        Ok(Self { duration, clients: 12, leases: 2, binary, version, ..Self::brief_in(dir) })
+        Ok(Self { binary, version, ..Self::brief_in(dir) })
     }
 
     fn brief_in(dir: PathBuf) -> Self {

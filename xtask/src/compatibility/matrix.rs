@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let tuned = cluster.plain.clone().with_version(version);
         let stock = ClusterSpec { stock: true, skip_schema_flush: true, ..tuned };
         let passed = test(&mut cluster, &stock, &full)? + test(&mut cluster, &tuned, &advice)?;
-        Soak::minimal(version, options.binary.clone())?.run_on(&tuned)?;
+        Soak::brief_on(version, options.binary.clone())?.run_on(&tuned)?;
         let specific = if version == Version::V6_0 { cassandra_6(&mut cluster)? } else { 0 };
         Ok(passed + 1 + specific)
     })
