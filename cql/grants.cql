@@ -42,5 +42,7 @@ GRANT MODIFY ON leases TO lseq_client;
 -- recorded. Cassandra 3.11 and ScyllaDB have no such table, so ignore the error there.
 GRANT SELECT ON system_views.settings TO lseq_client;
 
+-- On ScyllaDB, every role also needs SELECT on system.truncated, or it cannot notice a restore.
+
 -- A role that scans the application's columns (`lseq recover`, `lseq doctor --scan`, or a creation
 -- with `[columns]`) also needs SELECT on each of their tables.

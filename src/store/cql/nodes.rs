@@ -63,7 +63,12 @@ impl CqlStore {
             let query = move || Query::new(executor, deadline).on_node(node);
             requests.push(async move {
                 _ = timeout_at(connected_by, first_attempt::ended(&executor.session, node)).await;
-                read_node(query, product, previous).await
+                let mut response = read_node(query, product, previous).await?;
+                // The product may not be known yet, but only ScyllaDB's runs have no ID.
+                if response.status.run.id.is_none() {
+                    self.signs.read_from_scylladb(query(), &mut response.report).await;
+                }
+                Ok::<_, StoreError>(response)
             });
         }
         let responses = join_all(requests).await;
@@ -173,7 +178,7 @@ fn decode_status(mut rows: Vec<StatusRow>) -> Result<Response, StoreError> {
     let mut status =
         NodeStatus::new(started.into(), millis / 1000, NodeStatus::DEFAULT_SYNC_PERIOD);
     status.run.id = NonZeroU64::new(now.as_u64_pair().1);
-    let report = Report { schema_version, truncated_at: truncated_at.unwrap_or_default() };
+    let report = Report::new(schema_version, &truncated_at.unwrap_or_default());
     Ok(Response { id, status, periods: Periods::Final, report })
 }
 

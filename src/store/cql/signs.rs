@@ -4,6 +4,7 @@
 //! tables are read again only when a poll shows another schema.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use scylla::value::CqlTimestamp;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::failure::is_select_denied;
 use super::schema::query::{Query, first_response};
 use super::tables::Tables;
 use super::{CqlStore, identify};
@@ -34,20 +36,30 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NO_RESPONSE: &str = "no node responds to tell whether the store was restored";
 
-/// The columns of one node's `system.local` that show a restore.
+/// ScyllaDB keeps its truncations here instead of in `system.local`. A role needs a grant for this.
+const SCYLLADB_TRUNCATIONS: &str = "SELECT table_uuid, truncated_at FROM system.truncated";
+
+/// What one node shows of a restore.
 #[derive(Debug)]
 pub(super) struct Report {
-    pub(super) schema_version: Option<Uuid>,
-    /// A record for each truncated table, by its ID.
-    pub(super) truncated_at: BTreeMap<Uuid, Vec<u8>>,
+    schema_version: Option<Uuid>,
+    /// The Unix time in milliseconds of each truncated table, by its ID, unless they are unreadable.
+    truncated_at: Option<BTreeMap<Uuid, i64>>,
 }
 
 impl Report {
-    fn truncation(&self, tables: &[Table]) -> Truncation {
+    /// Decodes the columns of `system.local`.
+    pub(super) fn new(schema_version: Option<Uuid>, records: &BTreeMap<Uuid, Vec<u8>>) -> Self {
         // A record ends in the time, after a position in the commit log.
-        let millis = |record: &Vec<u8>| Some(i64::from_be_bytes(*record.last_chunk()?));
-        let records = tables.iter().filter_map(|table| self.truncated_at.get(&table.id));
-        records.filter_map(millis).max().map_or(Truncation::Never, |it| Truncation::At(time(it)))
+        let millis = |record: &[u8]| Some(i64::from_be_bytes(*record.last_chunk()?));
+        let times = records.iter().filter_map(|(id, record)| Some((*id, millis(record)?)));
+        Self { schema_version, truncated_at: Some(times.collect()) }
+    }
+
+    fn truncation(&self, tables: &[Table]) -> Truncation {
+        let Some(truncated_at) = &self.truncated_at else { return Truncation::Unknown };
+        let times = tables.iter().filter_map(|table| truncated_at.get(&table.id));
+        times.max().map_or(Truncation::Never, |millis| Truncation::At(time(*millis)))
     }
 }
 
@@ -64,7 +76,7 @@ impl Poll {
 }
 
 /// The tables as they were while the nodes reported these schema versions.
-struct Schema {
+struct KnownTables {
     versions: BTreeSet<Option<Uuid>>,
     tables: Vec<Table>,
 }
@@ -74,13 +86,31 @@ struct Schema {
 pub(super) struct LatestSigns {
     poll: Mutex<Option<Arc<Poll>>>,
     /// Stays locked during the requests, so that concurrent callers share them.
-    schema: tokio::sync::Mutex<Option<Schema>>,
+    schema: tokio::sync::Mutex<Option<KnownTables>>,
+    /// Whether the role may not read the truncations, so that polls no longer ask for them.
+    is_denied: AtomicBool,
 }
 
 impl LatestSigns {
     /// Keeps the result of a poll, with the `reports` of the nodes that have responded.
     pub(super) fn remember(&self, nodes: &Nodes, reports: BTreeMap<Uuid, Report>) {
         *lock(&self.poll) = Some(Poll::new(nodes.clone(), reports));
+    }
+
+    /// Completes the `report` of the ScyllaDB node that responds to `query`.
+    pub(super) async fn read_from_scylladb(&self, query: Query, report: &mut Report) {
+        report.truncated_at = None;
+        if self.is_denied.load(Ordering::Relaxed) {
+            return;
+        }
+        match query.rows::<(Uuid, Option<CqlTimestamp>)>(SCYLLADB_TRUNCATIONS).await {
+            Ok(rows) => {
+                let times = rows.into_iter().filter_map(|(id, time)| Some((id, time?.0)));
+                report.truncated_at = Some(times.collect());
+            }
+            Err(error) if is_select_denied(&error) => self.is_denied.store(true, Ordering::Relaxed),
+            Err(error) => tracing::debug!(%error, "cannot read a node's truncations"),
+        }
     }
 
     fn recent_poll(&self) -> Option<Arc<Poll>> {
@@ -100,7 +130,7 @@ impl CqlStore {
             None => {
                 let read = |query| read_tables(query, &self.executor.tables);
                 let tables = first_response(&self.executor, deadline, read).await?;
-                schema.insert(Schema { versions, tables }).tables.clone()
+                schema.insert(KnownTables { versions, tables }).tables.clone()
             }
         };
 

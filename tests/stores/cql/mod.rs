@@ -9,6 +9,7 @@ mod replicas;
 mod runs;
 mod scylladb;
 mod servers;
+mod signs;
 
 use std::time::Duration;
 

@@ -72,6 +72,7 @@ fn type_of(table: &str, column: &str) -> &'static [u16] {
         "day" => &[DATE],
         "field_names" | "field_types" => &[LIST, TEXT],
         "replicas" => &[LIST, TUPLE, 2, UUID, INT],
+        "truncated_at" if table == "system.truncated" => &[TIMESTAMP],
         "truncated_at" => &[MAP, UUID, BLOB],
         "extensions" => &[MAP, TEXT, BLOB],
         "options" | "replication" | "replication_v2" => &[MAP, TEXT, TEXT],

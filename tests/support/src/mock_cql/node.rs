@@ -164,6 +164,7 @@ impl MockNode {
         self.local("supported_features", features);
         self.row("system.versions", [("version", "2026.1.11-0.20260801.1".into())]);
         self.clear("system.config");
+        self.clear("system.truncated");
         self.clear("system_schema.scylla_tables");
         self.clear("system_schema.scylla_keyspaces");
     }
