@@ -11,7 +11,7 @@ use crate::{cargo, exec};
 const SQL_SERVERS: [&str; 4] = ["postgresql", "postgres", "mariadb", "mysql"];
 
 /// Name fragments of the cluster tests that the gate leaves out. Each comment says what it keeps.
-const FURTHER_CASES: [&str; 24] = [
+const FURTHER_CASES: [&str; 25] = [
     // `doctor` on a healthy cluster, and after third-party writes, lost writes and a missed repair.
     "doctor::advice::",
     "doctor::per_key::",
@@ -43,6 +43,7 @@ const FURTHER_CASES: [&str; 24] = [
     "headroom::stock_alloc_waits",
     // The restore of a real snapshot.
     "stock_row_set_back",
+    "stock_files_snapshot_restore",
     // A power loss with `skip-ahead`, and one with a watermark store.
     "stock_files_crash_reissues_no_id",
 ];

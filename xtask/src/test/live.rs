@@ -20,6 +20,8 @@ pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sou
 /// Each test creates tables, and a schema change takes longer with every table in the cluster. After
 /// about this many tests, starting a new cluster is faster than going on.
 const TESTS_PER_CLUSTER: usize = 30;
+/// The tests on one default node that may stop it, or change its files.
+const STOCK_FILES: &str = "::stock_files_";
 /// The tests of the `crashes` suite that the gate runs on three nodes.
 const POWER_LOSSES: [&str; 2] =
     ["::three_nodes_files_a_power_loss_after", "::three_nodes_files_sequences_skip_ahead"];
@@ -76,19 +78,22 @@ pub(super) fn with_node_faults(
 /// into five.
 pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
     let (on_one_node, on_three_nodes): (&[&str], &[&str]) = match coverage {
-        Coverage::Short => (&["::stock_"], &POWER_LOSSES),
+        Coverage::Short => (&[STOCK_FILES], &POWER_LOSSES),
         Coverage::Full => {
             tools::require(&[Tool::Nftables])?;
             (
-                &["::stock_", "::one_node_"],
+                &[STOCK_FILES, "::one_node_"],
                 &["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"],
             )
         }
     };
 
+    // These leave the node running and mostly wait for its disk, so they run at the same time.
+    let harmless = named_tests(&coverage.find_tests("::stock_", &[STOCK_FILES])?, 4);
+    let mut passed = on_stock_nodes(cluster, 1, harmless, &cargo::tested_lseq())?;
+
     // Some tests on one node run `lseq bench`, which the optimized build lacks.
     let parts = [(1, on_one_node, cargo::tested_lseq()), (3, on_three_nodes, optimized_lseq()?)];
-    let mut passed = 0;
     for (nodes, filters, lseq) in parts {
         for filter in filters {
             let tests = named_tests(&coverage.find_tests(filter, &[])?, 1);
