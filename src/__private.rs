@@ -11,7 +11,6 @@ pub use crate::protocol::headroom::check_choice as check_headroom;
 pub use crate::protocol::obstacle::{
     AFTER_ONLY_A_CRASH, describe_refused_keys, has_refused_keys, ways_to_allow_keys,
 };
-pub use crate::recovery::ext::CatalogExt;
 pub use crate::recovery::source::ScannedColumn;
 pub use crate::runtime::clock::{monotonic, since_boot};
 pub use crate::runtime::{BoxFuture, Start, TaskFailure, Tasks, boxed, concurrent, lock};

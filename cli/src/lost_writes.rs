@@ -1,9 +1,7 @@
 //! Reports the lost writes that a command has found in the state of a sequence or key.
 
-use lamport_seq::__private::recovery::Evidence;
-use lamport_seq::__private::{
-    AFTER_ONLY_A_CRASH, CatalogExt as _, StoreHandleExt as _, Suggestion, admin,
-};
+use lamport_seq::__private::recovery::{Evidence, read_evidence};
+use lamport_seq::__private::{AFTER_ONLY_A_CRASH, StoreHandleExt as _, Suggestion, admin};
 use lamport_seq::recovery::Declaration;
 use lamport_seq::{Error, SequenceInfo, SequenceName, StopCause};
 use serde_json::{Value, json};
@@ -44,7 +42,7 @@ pub(crate) fn hint_for_all<'a>(
 ) -> String {
     let catalog = connection.client().catalog();
     let is_repairable = |name| {
-        let mut evidence = connection.wait(catalog.evidence(name))?;
+        let mut evidence = connection.wait(read_evidence(&catalog, name))?;
         // This reads every key, which is pointless without a watermark store.
         if evidence.is_per_key && connection.store.declaration() == Declaration::Independent {
             connection.wait(admin::compare_keys(&catalog, &mut evidence))?;

@@ -139,6 +139,7 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
 
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
     saved.created = object["created"].as_str().and_then(|id| id.parse().ok());
+    saved.is_stopped = !object["stopped"].is_null() && flag("stopped")?;
     saved.store_tag = optional_uuid(object, "store_tag")?;
     saved.moved_to = optional_uuid(object, "moved_to")?;
     let headroom: Option<_> = serde_json::from_value(object["headroom"].clone())

@@ -1,13 +1,8 @@
-//! Carries out or publishes the plan for one sequence.
-//!
-//! A plan's *target* is the value and definition that the row must get. *Publishing* instead copies
-//! the evidence of a loss to where all clients find it. *Decisions* are the journal's entries about
-//! the sequence, such as a drop or a move to another store. `recovery/mod.rs` defines the other
-//! terms.
+//! Carries out the plan for one sequence, or publishes its evidence.
 
 use uuid::Uuid;
 
-use super::{Action, Evidence, Plan, SavedSequence, Source, Target, dropped, parent};
+use super::{Action, Evidence, Plan, Source, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, Subject};
@@ -15,15 +10,16 @@ use crate::runtime::boxed;
 use crate::store::{NoticeKind, Row};
 use crate::values::{Definition, SequenceName};
 
-/// Moves a sequence to its plan's target. Fails if the plan has a blocker.
+/// Moves a sequence to its plan's target, and notifies the clients that follow the store (S20).
+/// Fails if the plan has a blocker. After any other error, plan and recover again.
 #[boxed]
-pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+pub async fn apply_plan(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let Some(target) = plan.approved_target()? else { return Ok(()) };
 
     // S5: the sequence may have stopped on the caller's handle.
     let catalog = catalog.for_recovery();
-    if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
-        return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
+    if plan.evidence.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
+        return Err(plan.blocked("its keys must be advanced by `KeyRecovery::apply`"));
     }
 
     recover_row(&catalog, plan, target).await
@@ -48,13 +44,10 @@ pub(super) async fn recover_row(
     Ok(())
 }
 
-/// Restores the headroom of a `saved` sequence, unless the store has a choice of its own.
+/// Restores the headroom from a backup, unless the store has a choice of its own.
 #[boxed]
-pub(super) async fn restore_headroom(
-    catalog: &Catalog,
-    plan: &Plan,
-    saved: &[SavedSequence],
-) -> Result<(), Error> {
+pub(super) async fn restore_headroom(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+    let saved = &plan.evidence.supplied.saved;
     let chosen = saved.iter().map(|saved| saved.headroom).rfind(|it| it.ids().is_some());
     let Some(headroom) = chosen.filter(|_| plan.target.is_some()) else { return Ok(()) };
 
@@ -144,7 +137,7 @@ async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Res
     if plan.stays_dropped {
         return dropped::recover(catalog, plan, target).await;
     }
-    if must_recreate && plan.evidence.was_moved {
+    if must_recreate && plan.evidence.was_moved() {
         // The sequence returns from another store. Advance its row past that store's IDs while it
         // is still dropped, and only then remove the record of the move, which prevents a revival.
         dropped::recover(catalog, plan, target).await?;
@@ -206,7 +199,7 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     // would take the copies below for complete evidence, and repair the row from them (S30). Keys
     // that the operator has supplied prove no loss, because the list may be the wrong one.
     let has_lost_keys =
-        plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !evidence.has_key_values;
+        evidence.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !evidence.has_key_values;
     let has_lost_writes = has_lost_keys || !lost.is_empty();
     if has_lost_writes && evidence.has_claims() && evidence.may_be_incomplete() {
         fresh.with_journal(|journal| journal.of(instances).stop(name)).await?;

@@ -1,16 +1,13 @@
 //! Gathers the evidence for one sequence.
-//!
-//! *Evidence* is whatever shows, outside the row, which IDs were reserved. An *observation* is the
-//! value that one source shows. A watermark is *applicable* if it counts as this store's, and not
-//! as that of an unrelated store with the same name. `recovery/mod.rs` defines the other terms.
 
 use uuid::Uuid;
 
-use super::Plan;
-use super::options::{RecoveryOptions, SavedSequence};
+use super::answers::Selection;
+use super::options::{RecoveryOptions, SavedSequence, Supplied};
 use super::records::RecordSearch;
 use super::source::{Observation, ScannedColumn, Source, Unreadable};
-use crate::catalog::{Catalog, Operation, ceilings, moves};
+use super::{KeyReport, Plan};
+use crate::catalog::{Catalog, Operation, ceilings, moves, to_name};
 use crate::error::{Error, StopCause};
 use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Journal, Repair, Verdict,
@@ -19,8 +16,8 @@ use crate::evidence::{
 use crate::protocol::handle::StoreHandleExt as _;
 use crate::protocol::{IfDown, Retry};
 use crate::runtime::boxed;
-use crate::store::{Change, DurableWatermark, Record, Row, Signs};
-use crate::values::{Definition, SequenceName};
+use crate::store::{Change, DurableWatermark, Notice, Record, Row, Signs};
+use crate::values::{Definition, InvalidName, SequenceName};
 
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
 #[derive(Clone, Debug)]
@@ -51,11 +48,11 @@ pub struct Evidence {
     pub creation: Option<Uuid>,
     /// The number of key watermarks that were read from each location.
     pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
-    /// Whether the sequence is dropped because of a move to or from another store.
-    pub was_moved: bool,
-    /// Whether that move is unfinished.
-    pub is_moving: bool,
-    /// The entry of that move.
+    /// The state of the keys of a per-key sequence, if they were checked.
+    pub keys: Option<KeyReport>,
+    /// What the caller has added.
+    pub(super) supplied: Supplied,
+    /// The entry of the move to or from another store for which the sequence is dropped.
     pub(super) moved: Option<Entry>,
     /// The application's columns that were scanned.
     pub(super) columns: Vec<ScannedColumn>,
@@ -75,11 +72,41 @@ pub struct Evidence {
     pub(super) signs: Option<Signs>,
     /// The store's protection.
     declaration: Declaration,
-    /// The watermarks that belong to this sequence.
+    /// The watermarks that belong to this sequence, and not to an unrelated store with its name.
     pub(super) applicable: Vec<FoundWatermark>,
 }
 
 impl Evidence {
+    /// Returns the evidence for a sequence of which no source has been read.
+    pub(super) fn new(name: SequenceName, supplied: Supplied) -> Self {
+        Self {
+            name,
+            row: None,
+            definition: None,
+            is_per_key: false,
+            watermarks: WatermarkReport::default(),
+            record: None,
+            omits_records: false,
+            observations: supplied.observations.clone(),
+            unreadable: supplied.unreadable.clone(),
+            creation: None,
+            key_watermarks: Vec::new(),
+            keys: None,
+            supplied,
+            moved: None,
+            columns: Vec::new(),
+            saved_move: None,
+            has_key_values: false,
+            has_key_list: false,
+            has_saved_keys: false,
+            are_keys_independent: false,
+            ceiling: None,
+            signs: None,
+            declaration: Declaration::Off,
+            applicable: Vec::new(),
+        }
+    }
+
     /// Returns the observations that show the row to be lost or rolled back.
     pub fn contradictions(&self) -> impl Iterator<Item = &Observation> {
         self.observations.iter().filter(|observation| self.is_contradiction(observation))
@@ -146,13 +173,23 @@ impl Evidence {
         self.verdict().problem(self.row.as_ref())
     }
 
+    /// Returns whether the sequence is dropped because of a move to or from another store.
+    pub fn was_moved(&self) -> bool {
+        self.moved.is_some()
+    }
+
+    /// Returns whether that move is unfinished.
+    pub fn is_moving(&self) -> bool {
+        self.moved.is_some_and(|entry| entry.is_open)
+    }
+
     /// Returns the tag of the store that the sequence was moved to.
     pub fn moved_to(&self) -> Option<Uuid> {
         self.moved.map(|entry| entry.tag)
     }
 
     /// Returns whether nothing but the application's data suggests that the sequence has existed.
-    pub(super) fn has_no_history(&self) -> bool {
+    pub fn has_no_history(&self) -> bool {
         self.row.is_none()
             && self.creation.is_none()
             && self.observations.iter().all(|seen| matches!(seen.source, Source::Data(_)))
@@ -200,7 +237,7 @@ impl Evidence {
 
     /// Returns whether the store has lost a drop, which an unfinished move does not explain.
     pub(super) fn has_lost_drop(&self) -> bool {
-        self.verdict() == Verdict::DropLost && !self.is_moving
+        self.verdict() == Verdict::DropLost && !self.is_moving()
     }
 
     /// Returns whether a running drop would explain the evidence. It writes the journal before the
@@ -208,7 +245,7 @@ impl Evidence {
     pub(super) fn may_be_dropping(&self) -> bool {
         self.has_lost_drop()
             && self.row.is_some()
-            && !self.was_moved
+            && !self.was_moved()
             && self.contradictions().next().is_none()
     }
 
@@ -221,7 +258,7 @@ impl Evidence {
             && !self.applicable.is_empty()
             && self.repair().revived().is_none()
             && self.unreadable.is_empty()
-            && !self.is_moving
+            && !self.is_moving()
     }
 
     /// Returns whether the row exists, and the sequence is dropped.
@@ -230,34 +267,53 @@ impl Evidence {
     }
 }
 
-pub(super) async fn plan_recovery(
+/// Reads a sequence's watermarks, reservation records and row. Changes nothing, and works even if
+/// the sequence is stopped, dropped or missing. Of these sources, only the row can cause an error.
+pub async fn read_evidence(
     catalog: &Catalog,
-    name: SequenceName,
+    name: impl TryInto<SequenceName, Error: Into<InvalidName>>,
+) -> Result<Evidence, Error> {
+    read(catalog, to_name(name)?, &RecoveryOptions::default(), Search::Always).await
+}
+
+/// Like [`read_evidence`], but [omits](RecoveryOptions::omit_dropped_records) the records of a
+/// dropped sequence.
+pub async fn survey(catalog: &Catalog, name: &SequenceName) -> Result<Evidence, Error> {
+    gather(catalog, name.clone(), &RecoveryOptions::default().omit_dropped_records()).await
+}
+
+/// Asks each follower of the store to publish what it knows if a sequence's row is behind (S19).
+pub async fn request_evidence(
+    catalog: &Catalog,
+    name: impl TryInto<SequenceName, Error: Into<InvalidName>>,
+) -> Result<(), Error> {
+    let name = &to_name(name)?;
+    catalog.retry(&|until| Notice::request_evidence(&**catalog.store.store(), name, until)).await
+}
+
+/// Proposes the recovery of one row, without looking at its keys or at other sequences.
+pub async fn plan_recovery(
+    catalog: &Catalog,
+    name: impl TryInto<SequenceName, Error: Into<InvalidName>>,
     options: &RecoveryOptions,
 ) -> Result<Plan, Error> {
-    let evidence = gather(catalog, name, options).await?;
+    let evidence = gather(catalog, to_name(name)?, options).await?;
     if evidence.row.is_some() && evidence.creation.is_none() {
         let location = catalog.store.location_arc().clone();
         return Err(Error::NotAdopted { sequence: evidence.name, location });
     }
-    Ok(Plan::new(evidence, None, options))
+    Ok(Plan::new(evidence, options.answers.applied_to(Selection::All)))
 }
 
-/// Reads everything that shows how far a sequence has advanced: its watermarks, reservation
-/// records, row and journal entries. Adds the operator's evidence from `options`.
-///
-/// Watermarks and records that cannot be read are listed in the result, instead of causing an
-/// error.
 #[boxed]
-pub(super) async fn gather(
+async fn gather(
     catalog: &Catalog,
     name: SequenceName,
     options: &RecoveryOptions,
 ) -> Result<Evidence, Error> {
     // A search takes a request for each day, and dropped sequences accumulate. They issue no IDs,
     // so their records matter only for a revival, or once there is a sign of lost writes.
-    let needs_records = options.revive || options.is_named || options.is_in_doubt;
-    if options.omits_dropped_records && !needs_records {
+    if options.omits_dropped_records && !options.answers.revive {
         let evidence = read(catalog, name.clone(), options, Search::UnlessDropped).await?;
         if !evidence.omits_records || evidence.is_intact_drop() {
             return Ok(evidence);
@@ -282,16 +338,15 @@ async fn read(
 ) -> Result<Evidence, Error> {
     let mut watermarks = catalog.store.read_watermarks(&name, catalog.timeout).await?;
     let signs = catalog.with_journal(Journal::watched_signs).await?;
-    let mut unreadable = options.unreadable.clone();
-    unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
+    let mut evidence = Evidence { signs, ..Evidence::new(name.clone(), options.supplied.clone()) };
+    evidence.unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
 
     // Searching the records needs the sequence's direction, so read a preliminary row and
     // definition. Only ordinary sequences have records.
     let (row, creation) = catalog.read_row(&name).await?;
     let definition = find_definition(row, &watermarks, options, Layout::Ordinary);
-    let mut record = None;
-    let omits_records = search == Search::UnlessDropped && row.is_some_and(|row| row.retired);
-    let records = catalog.store.store().records().filter(|_| !omits_records);
+    evidence.omits_records = search == Search::UnlessDropped && row.is_some_and(|row| row.retired);
+    let records = catalog.store.store().records().filter(|_| !evidence.omits_records);
     if let (Some(records), Some(definition)) = (records, definition) {
         let search = RecordSearch {
             records,
@@ -301,8 +356,8 @@ async fn read(
             timeout: catalog.timeout,
         };
         match search.furthest().await {
-            Ok(furthest) => record = furthest,
-            Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
+            Ok(furthest) => evidence.record = furthest,
+            Err(error) => evidence.unreadable.push(Unreadable { source: Source::Records, error }),
         }
     }
 
@@ -311,7 +366,7 @@ async fn read(
     let is_current = |row: Row| {
         let is_ahead =
             |record: &Record| row.definition().is_beyond(record.last, row.timestamp.value);
-        row.matches_creation(creation) && !record.as_ref().is_some_and(is_ahead)
+        row.matches_creation(creation) && !evidence.record.as_ref().is_some_and(is_ahead)
     };
     let may_lag = !row.is_some_and(is_current) || watermarks.is_missed_by(row.as_ref());
     if may_lag && catalog.store.store().replicas().is_some() {
@@ -341,39 +396,14 @@ async fn read(
         None => None,
     };
 
-    let observations = observations(&applicable, record.as_ref(), options);
-    // The fields about keys and columns stay empty until a caller examines those.
-    let mut evidence = Evidence {
-        name,
-        row,
-        definition,
-        is_per_key: false,
-        watermarks,
-        record,
-        omits_records,
-        observations,
-        unreadable,
-        creation,
-        key_watermarks: Vec::new(),
-        was_moved: false,
-        is_moving: false,
-        moved: None,
-        columns: Vec::new(),
-        saved_move: None,
-        has_key_values: false,
-        has_key_list: false,
-        has_saved_keys: false,
-        are_keys_independent: false,
-        ceiling,
-        signs,
-        declaration: Declaration::Off,
-        applicable,
-    };
+    let observations = observations(&applicable, evidence.record.as_ref(), options);
+    let mut evidence =
+        Evidence { row, creation, watermarks, observations, ceiling, applicable, ..evidence };
     add_move(catalog, &mut evidence, options).await?;
 
     evidence.declaration = catalog.store.declaration();
     // All sources are known now, so settle the kind of the sequence and its final definition.
-    evidence.is_per_key = evidence.shows_per_key(options);
+    evidence.is_per_key = evidence.shows_per_key();
     let layout = if evidence.is_per_key { Layout::PerKey } else { Layout::Ordinary };
     let definition = find_definition(row, &evidence.watermarks, options, layout);
     // A ceiling beyond the end shows a widening that all other sources have lost.
@@ -396,7 +426,7 @@ fn observations(
     if let Some(record) = record {
         observations.push(Observation { source: Source::Records, value: record.last });
     }
-    observations.extend_from_slice(&options.observations);
+    observations.extend_from_slice(&options.supplied.observations);
     observations
 }
 
@@ -424,9 +454,6 @@ async fn add_move(
             evidence.moved = evidence.saved_move.map(|tag| Entry { tag, ..Entry::default() });
         }
     }
-
-    evidence.was_moved = evidence.moved.is_some();
-    evidence.is_moving = evidence.moved.is_some_and(|entry| entry.is_open);
     Ok(())
 }
 
@@ -438,7 +465,7 @@ async fn find_saved_move(
     creation: Option<Uuid>,
     options: &RecoveryOptions,
 ) -> Result<Option<Uuid>, Error> {
-    let saved = options.saved.iter();
+    let saved = options.supplied.saved.iter();
     let is_replaced =
         |tag| row.is_none() && saved.clone().any(|saved| saved.store_tag == Some(tag));
     let current = saved.clone().filter(|saved| creation.is_none() || saved.created == creation);
@@ -456,8 +483,8 @@ fn applicable(
 ) -> Vec<FoundWatermark> {
     let mut watermarks = report.found.clone();
     watermarks.retain(|found| {
-        options.all_watermarks
-            || options.instances.contains(&found.watermark.instance)
+        options.answers.all_watermarks
+            || options.supplied.instances.contains(&found.watermark.instance)
             || report.applicable(row).any(|applicable| applicable == found)
     });
     if let Some(row) = row {
@@ -489,12 +516,12 @@ fn find_definition(
     let found =
         found.map(|row| Row { definition: Some(row.definition.unwrap_or_default()), ..row });
 
-    let rows = found.chain(options.saved.iter().map(SavedSequence::row));
+    let rows = found.chain(options.supplied.saved.iter().map(SavedSequence::row));
     let seen = rows.map(|row| DurableWatermark::new(row, report.instance)).collect();
     let planned = Repair { row, seen, decisions: &report.decisions }.definition();
 
     // A missing or dropped sequence cannot be altered, so the operator's definition can widen it.
-    let given = options.definition.filter(|_| row.is_none_or(|row| row.retired));
+    let given = options.supplied.definition.filter(|_| row.is_none_or(|row| row.retired));
     let given = given.map(|given| if is_per_key { given.to_strict() } else { given });
     planned.into_iter().chain(given).reduce(Definition::or_wider)
 }

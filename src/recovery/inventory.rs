@@ -24,7 +24,8 @@ pub struct Inventory {
     pub unreadable: Vec<Unreadable>,
 }
 
-pub(super) async fn read(catalog: &Catalog) -> Result<Inventory, Error> {
+/// Lists all sequences, including lost ones. The catalog's timeout applies to each request.
+pub async fn read_inventory(catalog: &Catalog) -> Result<Inventory, Error> {
     let (names, failures) = catalog.store.list_watermarks(catalog.timeout).await?;
     let unreadable = failures.into_iter().map(Unreadable::from).collect();
     let mut inventory = Inventory { names, unreadable, ..Inventory::default() };

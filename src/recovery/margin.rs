@@ -1,12 +1,8 @@
 //! Chooses how far an ordinary sequence moves beyond its evidence.
-//!
-//! That distance, the *margin*, covers reservations that left no evidence. By default, there is
-//! none if the operator says that the evidence is *complete*. A *blocker* keeps the plan from being
-//! applied until the operator decides. `recovery/mod.rs` defines the other terms.
 
-use super::options::Completeness::Complete;
+use super::answers::Selection;
 use super::plan::{largest_block, margin_for, max_margin};
-use super::{Concern, Plan, RecoveryOptions};
+use super::{Concern, Plan};
 use crate::protocol::headroom::skip_target;
 use crate::values::{ColumnType, Definition};
 
@@ -29,19 +25,15 @@ pub(super) enum Margin {
 
 impl Plan {
     /// Returns whether clients may have reserved IDs that no source shows.
-    pub(super) fn may_lack_ids(&self, options: &RecoveryOptions) -> bool {
-        options.answer() != Complete && (self.is_in_doubt || self.evidence.may_be_incomplete())
+    pub(super) fn may_lack_ids(&self) -> bool {
+        !self.premises.is_complete()
+            && (self.premises.is_in_doubt() || self.evidence.may_be_incomplete())
     }
 
     /// Returns the margin that takes the `furthest` evidence past the sequence's ceiling, unless
     /// that evidence shows every issued ID.
-    pub(super) fn ids_to_pass_ceiling(
-        &self,
-        definition: Definition,
-        furthest: i64,
-        options: &RecoveryOptions,
-    ) -> u64 {
-        let is_needed = self.may_lack_ids(options) && !self.is_unused_behind_table();
+    pub(super) fn ids_to_pass_ceiling(&self, definition: Definition, furthest: i64) -> u64 {
+        let is_needed = self.may_lack_ids() && !self.is_unused_behind_table();
         let ceiling = self.evidence.ceiling.filter(|_| is_needed);
         ceiling.map_or(0, |value| definition.ids_between(furthest, skip_target(definition, value)))
     }
@@ -49,14 +41,9 @@ impl Plan {
     /// Chooses how many IDs to skip beyond the `furthest` evidence: the operator's margin, or else
     /// a default. Adds a blocker or a warning to the plan if the default is too small, or takes the
     /// IDs beyond 32 bits.
-    pub(super) fn choose_margin(
-        &mut self,
-        definition: Definition,
-        furthest: i64,
-        options: &RecoveryOptions,
-    ) -> Margin {
-        if options.answer() == Complete {
-            return options.margin.map_or(Margin::Default(0), Margin::Given);
+    pub(super) fn choose_margin(&mut self, definition: Definition, furthest: i64) -> Margin {
+        if self.premises.is_complete() {
+            return self.premises.margin().map_or(Margin::Default(0), Margin::Given);
         }
 
         // `crash_margin` covers a crash, and anything less needs the
@@ -66,10 +53,10 @@ impl Plan {
         let crash_margin = margin_for(records, definition);
         // An unused row may be a restored one, whose clients still buffer IDs far beyond the data.
         // Only a strict sequence, which has no buffers, can then do with the margin of a new one.
-        let is_unused_strict =
-            options.is_named && definition.is_strict() && self.is_unused_behind_table();
-        let is_new = (self.evidence.has_no_history() || is_unused_strict) && !self.is_in_doubt;
-        let ideal_margin = if self.may_lack_ids(options) && !is_new {
+        let is_unused_strict = definition.is_strict() && self.continues_table();
+        let is_new =
+            (self.evidence.has_no_history() || is_unused_strict) && !self.premises.is_in_doubt();
+        let ideal_margin = if self.may_lack_ids() && !is_new {
             largest_block(records, definition).saturating_mul(DAILY_BLOCKS).max(DAILY_IDS)
         } else {
             crash_margin
@@ -85,8 +72,8 @@ impl Plan {
         let fitted_margin = ideal_margin.min(max_margin(room)).max(crash_margin);
 
         // A margin that was chosen for another sequence can only enlarge this one's.
-        if let Some(ids) = options.margin
-            && (!options.is_margin_shared || ids >= fitted_margin)
+        if let Some(ids) = self.premises.margin()
+            && (self.premises.selection != Selection::Unnamed || ids >= fitted_margin)
         {
             return Margin::Given(ids);
         }
@@ -96,7 +83,7 @@ impl Plan {
         let ids = fitted_margin.min(max_margin(remaining));
 
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
-        if self.may_lack_ids(options) && remaining > 0 && !self.stays_dropped {
+        if self.may_lack_ids() && remaining > 0 && !self.stays_dropped {
             if ids < crash_margin {
                 self.blockers.push(Concern::SmallMargin(ids.max(1)));
             } else if ids < ideal_margin {

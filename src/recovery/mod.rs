@@ -5,28 +5,22 @@
 //!
 //! [`declare`] chooses a protection, with which clients recover by themselves.
 
-// These terms recur in the submodules, in addition to those of `src/evidence/mod.rs` (watermark,
-// location, instance, journal entry) and `src/catalog/mod.rs` (creation record, revival, move):
+// The files here deal with one sequence, and `run/` with the whole store. They share these terms:
 //
 // - *Evidence* is anything outside a row that shows which IDs were reserved: watermarks,
-//   reservation records, the application's data, or a backup of the sequences (a *saved list*). It
-//   is *complete* if it shows every reservation.
+//   reservation records, the application's data, or a backup. It is *complete* if it shows every
+//   reservation.
 // - The *margin* is the number of IDs that a recovery leaves out beyond the evidence, to cover
-//   reservations that left none.
-// - A *plan* holds the action for one sequence and its *target*, the state that the row gets. With
-//   a row at 200, a watermark at 300 and a margin of 1,000, the target's value is 1,300.
-// - A *blocker* is a concern that keeps a plan from being applied until an operator resolves it.
-// - A sequence is *in doubt* if it may have lost writes that no evidence shows. An open *margin
-//   entry* in the journal stops it until it has moved by the margin.
-// - A *skip* is the automatic advance by the margin after a crash. `Action::Skip` is unrelated: it
-//   means that a plan leaves its sequence alone.
+//   reservations that left none. With a row at 200, a watermark at 300 and a margin of 1,000, the
+//   row moves to 1,300.
+// - A sequence is *in doubt* if it may have lost writes that no evidence shows.
 
+mod answers;
 pub(crate) mod apply;
 pub(crate) mod change;
 mod concern;
 pub(crate) mod dropped;
 mod evidence;
-pub(crate) mod ext;
 mod inventory;
 mod key_report;
 pub(crate) mod keys;
@@ -51,12 +45,13 @@ pub use crate::evidence::Declaration;
 
 /// What other crates reach only through `__private`.
 pub(crate) mod internal {
+    pub use super::apply::apply_plan;
     pub use super::change::holds_evidence;
     pub use super::concern::Concern;
-    pub use super::evidence::Evidence;
-    pub use super::inventory::Inventory;
+    pub use super::evidence::{Evidence, plan_recovery, read_evidence, request_evidence, survey};
+    pub use super::inventory::{Inventory, read_inventory};
     pub use super::key_report::{KeyChange, KeyReport};
-    pub use super::keys::{KeyAdvance, KeyRecovery, KeyValues};
+    pub use super::keys::{KeyAdvance, KeyRecovery, KeyValues, plan_key_recovery};
     pub use super::plan::{Plan, Target};
     pub use super::run::{Host, Input, RecoveryRun};
     pub use super::source::{Observation, Unreadable};

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use self::Completeness::{Complete, Incomplete, Unstated};
+use super::answers::Completeness::{Complete, Incomplete};
+use super::answers::{Answers, IfUnfinished};
 use super::source::{Observation, Source, Unreadable};
 use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::{Definition, Headroom};
@@ -30,6 +31,8 @@ pub struct SavedSequence {
     pub moved_to: Option<Uuid>,
     /// The headroom that the user had chosen. A recovery restores it if the store has no choice.
     pub headroom: Headroom,
+    /// Whether the sequence was waiting for a recovery, so that IDs beyond `value` may be in use.
+    pub is_stopped: bool,
 }
 
 impl SavedSequence {
@@ -44,6 +47,7 @@ impl SavedSequence {
             store_tag: None,
             moved_to: None,
             headroom: Headroom::Automatic,
+            is_stopped: false,
         }
     }
 
@@ -61,44 +65,30 @@ impl SavedSequence {
 /// Options and additional evidence for a recovery.
 #[derive(Clone, Debug, Default)]
 #[must_use]
-#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct RecoveryOptions {
-    pub(crate) observations: Vec<Observation>,
-    pub(crate) saved: Vec<SavedSequence>,
-    pub(crate) unreadable: Vec<Unreadable>,
-    pub(crate) definition: Option<Definition>,
-    pub(crate) instances: BTreeSet<Uuid>,
-    pub(crate) margin: Option<u64>,
-    /// Whether `margin` was chosen for another sequence, and so must not reduce the default.
-    pub(crate) is_margin_shared: bool,
-    pub(crate) key_margin: Option<u64>,
-    pub(crate) completeness: Completeness,
-    pub(crate) if_unfinished: IfUnfinished,
-    pub(crate) wait: Option<Duration>,
-    pub(crate) max_jump: u64,
-    pub(crate) revive: bool,
-    pub(crate) new_store_lost: bool,
-    pub(crate) all_watermarks: bool,
-    pub(crate) own_watermarks: bool,
-    pub(crate) ignore_unreadable: bool,
-    pub(crate) per_key: bool,
-    pub(crate) without_keys: bool,
+    pub(super) answers: Answers,
+    pub(super) supplied: Supplied,
+    pub(super) wait: Option<Duration>,
+    pub(super) omits_dropped_records: bool,
+}
+
+/// The evidence for a sequence that comes from outside the store and its watermarks.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Supplied {
+    pub(super) observations: Vec<Observation>,
+    pub(super) saved: Vec<SavedSequence>,
+    pub(super) unreadable: Vec<Unreadable>,
+    pub(super) definition: Option<Definition>,
+    pub(super) instances: BTreeSet<Uuid>,
+    pub(super) per_key: bool,
     /// The watermarks that this host has from clusters that look like copies of the store (S41).
-    pub(crate) of_copies: Vec<DurableWatermark>,
-    /// Whether the sequence may have lost writes that no source shows.
-    pub(crate) is_in_doubt: bool,
-    /// Whether the operator has selected the sequence by its name.
-    pub(crate) is_named: bool,
-    /// Whether to leave the sequence's tables unread, unless it is in doubt.
-    pub(crate) omits_data: bool,
-    /// Whether to leave the records of a dropped sequence unread, unless something suggests a loss.
-    pub(crate) omits_dropped_records: bool,
+    pub(super) of_copies: Vec<DurableWatermark>,
 }
 
 impl RecoveryOptions {
     /// Adds an ID that is known to have been issued.
     pub fn observed(mut self, source: Source, value: i64) -> Self {
-        self.observations.push(Observation { source, value });
+        self.supplied.observations.push(Observation { source, value });
         self
     }
 
@@ -111,40 +101,40 @@ impl RecoveryOptions {
 
     /// Adds the sequence's entry from the saved list called `list`.
     pub fn saved(mut self, list: impl Into<String>, saved: SavedSequence) -> Self {
-        self.saved.push(saved);
+        self.supplied.saved.push(saved);
         self.observed(Source::Saved(list.into()), saved.value)
     }
 
     /// Adds a source that the caller failed to read, which blocks the recovery.
     pub fn unreadable(mut self, source: Source, error: StoreError) -> Self {
-        self.unreadable.push(Unreadable { source, error });
+        self.supplied.unreadable.push(Unreadable { source, error });
         self
     }
 
     /// Sets the definition to restore if no row, watermark or saved list has one. It can also widen
     /// the bounds of a missing or dropped sequence.
     pub fn definition(mut self, definition: Definition) -> Self {
-        self.definition = Some(definition);
+        self.supplied.definition = Some(definition);
         self
     }
 
     /// Also uses the watermarks of these [store instances](super::Inventory::instances).
     pub fn instances(mut self, instances: impl IntoIterator<Item = Uuid>) -> Self {
-        self.instances.extend(instances);
+        self.supplied.instances.extend(instances);
         self
     }
 
     /// Sets whether to use every watermark in the store's scope, even those that appear to belong
     /// to a copy of the store, or to an unrelated store with the same name.
     pub fn all_watermarks(mut self, enabled: bool) -> Self {
-        self.all_watermarks = enabled;
+        self.answers.all_watermarks = enabled;
         self
     }
 
     /// Sets whether to disregard the watermarks that appear to belong to a copy or an unrelated
     /// store. Without this or [`all_watermarks`](Self::all_watermarks), they are a blocker.
     pub fn own_watermarks(mut self, enabled: bool) -> Self {
-        self.own_watermarks = enabled;
+        self.answers.own_watermarks = enabled;
         self
     }
 
@@ -154,7 +144,7 @@ impl RecoveryOptions {
     /// If it does, there is no margin. If it does not, every sequence and key moves by the margin,
     /// even if nothing shows it to be behind.
     pub fn complete(mut self, is_complete: bool) -> Self {
-        self.completeness = if is_complete { Complete } else { Incomplete };
+        self.answers.stated = if is_complete { Complete } else { Incomplete };
         self
     }
 
@@ -164,14 +154,14 @@ impl RecoveryOptions {
     /// This declares that the store has not been restored since that recovery began. If it has,
     /// [start over](Self::start_over), or those sequences can reissue IDs.
     pub fn continue_recovery(mut self, id: Uuid) -> Self {
-        self.if_unfinished = IfUnfinished::Continue(id);
+        self.answers.if_unfinished = IfUnfinished::Continue(id);
         self
     }
 
     /// Replaces any unfinished recovery with a new one, and declares the evidence
     /// [incomplete](Self::complete), so that every sequence moves by the margin again.
     pub fn start_over(mut self) -> Self {
-        self.if_unfinished = IfUnfinished::StartOver;
+        self.answers.if_unfinished = IfUnfinished::StartOver;
         self.complete(false)
     }
 
@@ -194,25 +184,25 @@ impl RecoveryOptions {
     /// Keys have no default, so a per-key sequence with incomplete evidence stays stopped without a
     /// margin. Strict sequences get none if a watermark store has all their evidence.
     pub fn margin(mut self, ids: u64) -> Self {
-        self.margin = Some(ids);
+        self.answers.margin = Some(ids);
         self
     }
 
     /// Sets the [margin](Self::margin) of keys, if it differs from that of ordinary sequences.
     pub fn key_margin(mut self, ids: u64) -> Self {
-        self.key_margin = Some(ids);
+        self.answers.key_margin = Some(ids);
         self
     }
 
     /// Allows added evidence and an explicit margin to skip up to `ids` IDs.
     pub fn max_jump(mut self, ids: u64) -> Self {
-        self.max_jump = ids;
+        self.answers.max_jump = ids;
         self
     }
 
     /// Sets whether to bring a dropped sequence back into service.
     pub fn revive(mut self, enabled: bool) -> Self {
-        self.revive = enabled;
+        self.answers.revive = enabled;
         self
     }
 
@@ -223,64 +213,26 @@ impl RecoveryOptions {
     /// needs its last issued ID from [`Source::Operator`], or evidence that is declared
     /// [incomplete](Self::complete).
     pub fn new_store_lost(mut self, enabled: bool) -> Self {
-        self.new_store_lost = enabled;
+        self.answers.new_store_lost = enabled;
         self
     }
 
     /// Declares the sequence to be per-key, which is needed only if no source knows it.
     pub fn per_key(mut self, enabled: bool) -> Self {
-        self.per_key = enabled;
+        self.supplied.per_key = enabled;
         self
     }
 
     /// Confirms that the evidence names every key that has been used. A margin cannot cover any
     /// other key, which would restart and reissue its IDs.
     pub fn without_keys(mut self, enabled: bool) -> Self {
-        self.without_keys = enabled;
+        self.answers.without_keys = enabled;
         self
     }
 
     /// Sets whether to proceed without unreadable sources, at the risk of reissuing IDs.
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
-        self.ignore_unreadable = enabled;
+        self.answers.ignore_unreadable = enabled;
         self
     }
-
-    /// Returns the margin that the operator has chosen for keys.
-    pub(super) fn given_key_margin(&self) -> Option<u64> {
-        let own = self.margin.filter(|_| !self.is_margin_shared);
-        self.key_margin.or(own).filter(|ids| *ids > 0)
-    }
-
-    /// Returns whether the operator has accepted a jump of any size, as `--yes` does.
-    pub(super) fn is_confirmed(&self) -> bool {
-        self.max_jump == u64::MAX
-    }
-
-    /// Returns whether the operator has declared the evidence complete or incomplete, directly or
-    /// with an option that makes sense in only one of these cases.
-    pub(super) fn answer(&self) -> Completeness {
-        match self.completeness {
-            Unstated if self.margin == Some(0) => Complete,
-            stated => stated,
-        }
-    }
-}
-
-/// What the operator says about the evidence.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Completeness {
-    #[default]
-    Unstated,
-    Complete,
-    Incomplete,
-}
-
-/// What the operator wants a run to do if the store has an unfinished recovery.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum IfUnfinished {
-    #[default]
-    Refuse,
-    Continue(Uuid),
-    StartOver,
 }

@@ -2,12 +2,9 @@
 //!
 //! The *parent row* holds the definition that all keys share, and the sequence's *identity*, the
 //! UUID in `created`. A client that finds a key behind its watermark *marks* that row, which stops
-//! all keys until a recovery. `recovery/mod.rs` defines the other terms.
+//! all keys until a recovery.
 
-use super::options::Completeness::Complete;
-use super::{
-    Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target, apply, dropped,
-};
+use super::{Action, Concern, Evidence, KeyReport, Plan, Source, Target, apply, dropped};
 use crate::catalog::{Catalog, changed, moves};
 use crate::error::Error;
 use crate::evidence::WatermarkKind;
@@ -76,7 +73,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
     }
 
     if needs_new_identity {
-        if plan.evidence.was_moved {
+        if plan.evidence.was_moved() {
             moves::forget_move(catalog, name).await?;
         }
         // This writes the parent row with its new identity.
@@ -101,29 +98,16 @@ fn is_as_planned(row: Option<Row>, evidence: &Evidence) -> bool {
 
 impl Evidence {
     /// Returns whether the sequence is per-key according to its row or, without one, to any source.
-    pub(super) fn shows_per_key(&self, options: &RecoveryOptions) -> bool {
+    pub(super) fn shows_per_key(&self) -> bool {
         if let Some(row) = self.row {
             return row.is_per_key();
         }
         let kinds = self.applicable.iter().map(|found| found.watermark.row.is_per_key());
         kinds
             .chain(self.creation.map(Row::is_per_key_identity))
-            .chain(options.saved.iter().map(|saved| saved.is_per_key))
+            .chain(self.supplied.saved.iter().map(|saved| saved.is_per_key))
             .max()
-            .unwrap_or(options.per_key)
-    }
-
-    /// Returns the number of IDs that a key skips beyond its evidence. Nothing bounds how far a key
-    /// has moved in lost writes, so there is no default for those.
-    pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
-        let leaves_gap = self.starts_keys_from_table(options) && options.answer() != Complete;
-        let gap = if leaves_gap { TABLE_GAP_IDS.min(definition.capacity() / 100) } else { 0 };
-        options.given_key_margin().unwrap_or(gap)
-    }
-
-    /// Returns whether the operator has named a sequence whose keys only a table knows.
-    fn starts_keys_from_table(&self, options: &RecoveryOptions) -> bool {
-        options.is_named && !options.is_in_doubt && self.has_only_scanned_keys()
+            .unwrap_or(self.supplied.per_key)
     }
 
     /// Returns whether a table was scanned, and neither a watermark nor a backup has any key.
@@ -139,16 +123,17 @@ impl Evidence {
     }
 
     /// Fails if a source describes the other kind of sequence, whose values cannot be compared.
-    pub(super) fn check_kind(&self, options: &RecoveryOptions) -> Result<(), Concern> {
+    pub(super) fn check_kind(&self) -> Result<(), Concern> {
         if self.is_per_key {
-            let mut sources = options.observations.iter().map(|observation| &observation.source);
-            if options.saved.iter().any(|saved| !saved.is_per_key)
+            let mut sources =
+                self.supplied.observations.iter().map(|observation| &observation.source);
+            if self.supplied.saved.iter().any(|saved| !saved.is_per_key)
                 || sources.any(|source| !matches!(source, Source::Saved(_)))
             {
                 return Err(Concern::KeyRequired);
             }
-        } else if options.per_key
-            || options.saved.iter().any(|saved| saved.is_per_key)
+        } else if self.supplied.per_key
+            || self.supplied.saved.iter().any(|saved| saved.is_per_key)
             || self.creation.is_some_and(Row::is_per_key_identity)
             || self.applicable.iter().any(|found| found.watermark.row.is_per_key())
         {
@@ -170,17 +155,13 @@ enum KeyDoubt {
 impl Plan {
     /// Chooses the action for a per-key sequence, sets the plan's target, and adds the warnings and
     /// blockers about its keys.
-    pub(super) fn decide_per_key(
-        &mut self,
-        definition: Definition,
-        options: &RecoveryOptions,
-    ) -> Action {
+    pub(super) fn decide_per_key(&mut self, definition: Definition) -> Action {
         // A parent row holds no ID, so it keeps its initial value. The margin applies to each key.
-        let margin = self.evidence.key_margin(definition, options);
+        let margin = self.key_margin(definition);
         self.target = Some(Target { value: definition.initial_value(), margin, definition });
 
-        let must_move_keys =
-            self.is_in_doubt || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
+        let must_move_keys = self.premises.is_in_doubt()
+            || self.evidence.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
@@ -192,59 +173,80 @@ impl Plan {
             Some(_) => Action::Keep,
         };
 
-        if !must_move_keys && options.given_key_margin().is_some() {
+        if !must_move_keys && self.premises.key_margin().is_some() {
             self.warnings.push(Concern::margin_not_applied());
         }
 
-        self.check_key_coverage(action, options);
-        self.check_key_changes(options);
+        self.check_key_coverage(action);
+        self.check_key_changes();
         action
+    }
+
+    /// Returns the number of IDs that a key skips beyond its evidence. Nothing bounds how far a key
+    /// has moved in lost writes, so there is no default for those.
+    pub(super) fn key_margin(&self, definition: Definition) -> u64 {
+        let leaves_gap = self.starts_keys_from_table() && !self.premises.is_complete();
+        let gap = if leaves_gap { TABLE_GAP_IDS.min(definition.capacity() / 100) } else { 0 };
+        self.premises.key_margin().unwrap_or(gap)
+    }
+
+    /// Returns whether the operator has named a sequence whose keys only a table knows.
+    fn starts_keys_from_table(&self) -> bool {
+        self.premises.may_continue_table() && self.evidence.has_only_scanned_keys()
     }
 
     /// Blocks the recovery unless the position of every key is known, or the operator has bounded
     /// it.
-    fn check_key_coverage(&mut self, action: Action, options: &RecoveryOptions) {
-        let KeyReport { total, unchecked, unlisted, .. } = self.keys.clone().unwrap_or_default();
+    fn check_key_coverage(&mut self, action: Action) {
+        let KeyReport { total, unchecked, unlisted, .. } =
+            self.evidence.keys.clone().unwrap_or_default();
         let Evidence { has_key_values, has_key_list, .. } = self.evidence;
 
-        let blocker = match self.key_doubt(action, options) {
+        let blocker = match self.key_doubt(action) {
             KeyDoubt::None => None,
-            KeyDoubt::Names if has_key_values || options.without_keys => None,
+            KeyDoubt::Names if has_key_values || self.premises.answers.without_keys => None,
             KeyDoubt::Names => Some(Concern::UnnamedKeys),
             // A scan does not replace the list, because the table may have been restored too.
-            KeyDoubt::Positions if has_key_list && (unlisted == 0 || !self.is_in_doubt) => None,
-            KeyDoubt::Positions => match (options.given_key_margin(), options.without_keys) {
-                (Some(_), true) => None,
-                _ if has_key_list => Some(Concern::KeyListPartial(unlisted)),
-                (Some(_), false) => Some(Concern::UnnamedKeys),
-                (None, _) => Some(Concern::NoKeyEvidence),
-            },
+            KeyDoubt::Positions
+                if has_key_list && (unlisted == 0 || !self.premises.is_in_doubt()) =>
+            {
+                None
+            }
+            KeyDoubt::Positions => {
+                match (self.premises.key_margin(), self.premises.answers.without_keys) {
+                    (Some(_), true) => None,
+                    _ if has_key_list => Some(Concern::KeyListPartial(unlisted)),
+                    (Some(_), false) => Some(Concern::UnnamedKeys),
+                    (None, _) => Some(Concern::NoKeyEvidence),
+                }
+            }
         };
 
         if let Some(blocker) = blocker {
             self.blockers.push(blocker);
-        } else if total == 0 && (self.keys.is_none() || unchecked > 0) {
+        } else if total == 0 && (self.evidence.keys.is_none() || unchecked > 0) {
             self.warnings.push(Concern::KeysNotChecked);
         } else if unchecked > 0 {
             self.warnings.push(Concern::KeysWithoutEvidence(unchecked));
         }
     }
 
-    fn key_doubt(&self, action: Action, options: &RecoveryOptions) -> KeyDoubt {
+    fn key_doubt(&self, action: Action) -> KeyDoubt {
         let evidence = &self.evidence;
         // A drop that the store or a backup has kept came after the last reservation.
-        let is_final = evidence.is_intact_drop() || options.saved.iter().any(|it| it.is_dropped);
+        let is_final =
+            evidence.is_intact_drop() || evidence.supplied.saved.iter().any(|it| it.is_dropped);
         if is_final && self.stays_dropped {
             return KeyDoubt::None;
         }
-        if self.is_in_doubt {
+        if self.premises.is_in_doubt() {
             return KeyDoubt::Positions;
         }
 
-        let is_complete = options.answer() == Complete;
+        let is_complete = self.premises.is_complete();
         // Any key may be gone, including those that have never had a watermark.
         let may_lack_keys = match action {
-            _ if self.stays_dropped || evidence.starts_keys_from_table(options) => false,
+            _ if self.stays_dropped || self.starts_keys_from_table() => false,
             _ if is_complete && evidence.has_key_source() => false,
             Action::Restore | Action::Revive => evidence.may_be_incomplete(),
             _ => evidence.is_awaiting_recovery() && self.rests_on_store(),
@@ -257,18 +259,20 @@ impl Plan {
     }
 
     /// Reports the keys that cannot move as proposed.
-    fn check_key_changes(&mut self, options: &RecoveryOptions) {
-        let Some(KeyReport { failed, large_jump, exhausted, out_of_bounds, .. }) = self.keys else {
+    fn check_key_changes(&mut self) {
+        let Some(KeyReport { failed, large_jump, exhausted, out_of_bounds, .. }) =
+            self.evidence.keys
+        else {
             return;
         };
         self.blockers.extend(out_of_bounds.map(Concern::OutOfBounds));
         if exhausted > 0 {
-            self.report_cut_margin(Concern::KeysExhausted(exhausted), options);
+            self.report_cut_margin(Concern::KeysExhausted(exhausted));
         }
 
         if let Some(ids) = large_jump {
             self.blockers.push(Concern::LargeJump(ids));
-        } else if failed > 0 && options.ignore_unreadable {
+        } else if failed > 0 && self.premises.answers.ignore_unreadable {
             self.warnings.push(Concern::KeysFailed(failed));
         } else if failed > 0 {
             self.blockers.push(Concern::KeysFailed(failed));

@@ -1,15 +1,10 @@
-//! Decides how to recover a sequence, without any I/O.
-//!
-//! A plan's *target* is the state that the row must get: the furthest value in the evidence, plus a
-//! *margin* of IDs for reservations that left none. A *blocker* keeps the plan from being applied.
-//! A *saved list* is a backup of the sequences, and a sequence is *in doubt* if it may have lost
-//! writes that no source shows. `recovery/mod.rs` defines the other terms.
+//! Decides how to recover one sequence, without any I/O.
 
+use super::answers::Premises;
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
-use super::key_report::KeyReport;
 use super::margin::Margin;
-use super::options::{RecoveryOptions, SavedSequence};
+use super::options::SavedSequence;
 use super::source::{Observation, Source};
 use crate::error::Error;
 use crate::evidence::{Verdict, WatermarkKind};
@@ -91,46 +86,36 @@ pub struct Plan {
     pub action: Action,
     /// The resulting state, or `None` if the sequence is skipped or no value can be proposed.
     pub target: Option<Target>,
-    /// The state of the keys of a per-key sequence, if they were checked.
-    pub keys: Option<KeyReport>,
     /// Conditions that prevent the recovery.
     pub blockers: Vec<Concern>,
     /// Facts that do not prevent the recovery.
     pub warnings: Vec<Concern>,
     /// Whether the sequence is dropped after the recovery.
     pub(super) stays_dropped: bool,
-    /// Whether the sequence moves by the margin even if no source shows it to be behind.
-    pub(super) is_in_doubt: bool,
+    pub(super) premises: Premises,
 }
 
 impl Plan {
-    /// Plans the recovery of a sequence from its evidence. `keys` is the result of checking the
-    /// keys of a per-key sequence, if that was done. The action stays `Blocked` if there is any
-    /// blocker.
-    pub(crate) fn new(
-        evidence: Evidence,
-        keys: Option<KeyReport>,
-        options: &RecoveryOptions,
-    ) -> Self {
+    /// Plans the recovery of a sequence. The action stays `Blocked` if there is any blocker.
+    pub(super) fn new(evidence: Evidence, premises: Premises) -> Self {
         let unreadable =
             evidence.unreadable.iter().cloned().map(Box::new).map(Concern::Unreadable).collect();
         let mut plan = Self {
             evidence,
             action: Action::Blocked,
             target: None,
-            keys,
             blockers: Vec::new(),
             warnings: unreadable,
             stays_dropped: false,
-            is_in_doubt: options.is_in_doubt,
+            premises,
         };
 
         // The only warnings so far are the unreadable sources. They become blockers unless the
         // operator has chosen to ignore them.
-        plan.block_on(|_| !options.ignore_unreadable);
+        plan.block_on(|_| !premises.answers.ignore_unreadable);
 
-        let decision = plan.decide(options);
-        plan.check_columns(options);
+        let decision = plan.decide();
+        plan.check_columns();
         match decision {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}
@@ -155,7 +140,7 @@ impl Plan {
             Source::Watermark(_) | Source::Records => true,
             _ => row.is_some(),
         };
-        let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
+        let has_lost_keys = self.evidence.keys.as_ref().is_some_and(|keys| keys.lost > 0);
         self.evidence.contradictions().any(is_own)
             || self.evidence.has_lost_drop()
             || (has_lost_keys && (row.is_some() || !has_key_values))
@@ -178,7 +163,7 @@ impl Plan {
         if evidence.is_per_key {
             let has_ids = evidence.columns.iter().any(|column| column.furthest.is_some());
             return (has_ids || evidence.is_new_with_table())
-                && self.keys.as_ref().is_some_and(|keys| keys.missing == keys.total)
+                && self.evidence.keys.as_ref().is_some_and(|keys| keys.missing == keys.total)
                 && evidence.has_only_scanned_keys();
         }
         evidence.row.is_none_or(|row| row.timestamp.value == row.definition().initial_value())
@@ -186,20 +171,25 @@ impl Plan {
             && evidence.contradictions().all(|seen| matches!(seen.source, Source::Data(_)))
     }
 
+    /// Returns whether the operator has named an unused sequence that is behind its table.
+    pub(super) fn continues_table(&self) -> bool {
+        self.premises.may_continue_table() && self.is_unused_behind_table()
+    }
+
     /// Returns whether a scan has found IDs that the sequence or one of its keys would issue again.
     pub fn is_behind_table(&self) -> bool {
         let evidence = &self.evidence;
-        let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
+        let has_lost_keys = self.evidence.keys.as_ref().is_some_and(|keys| keys.lost > 0);
         (has_lost_keys && !evidence.columns.is_empty())
             || evidence.contradictions().any(|seen| matches!(seen.source, Source::Data(_)))
     }
 
     /// Returns whether the row or a key has to move.
     pub(crate) fn is_behind(&self) -> bool {
-        self.is_in_doubt
+        self.premises.is_in_doubt()
             || self.evidence.is_new_with_table()
             || self.evidence.contradictions().next().is_some()
-            || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
+            || self.evidence.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
     }
 
     /// Returns the target, or an error if the plan has a blocker.
@@ -225,16 +215,16 @@ impl Plan {
     }
 
     /// Chooses the action and sets the target, or fails with a blocker that leaves no proposal.
-    fn decide(&mut self, options: &RecoveryOptions) -> Result<Action, Concern> {
+    fn decide(&mut self) -> Result<Action, Concern> {
         let Evidence { row, creation, definition, is_per_key, .. } = self.evidence;
-        self.evidence.check_kind(options)?;
+        self.evidence.check_kind()?;
 
         let has_no_evidence = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
         // A watermark from another cluster or other tables may belong to this store's past or to an
         // unrelated store, and the operator must say which. If it is unrelated, and nothing else
         // knows the name, the sequence is not this store's.
-        if let Some(value) = self.foreign_watermark(options) {
-            if !options.own_watermarks {
+        if let Some(value) = self.foreign_watermark() {
+            if !self.premises.answers.own_watermarks {
                 return Err(Concern::ForeignWatermark(value));
             }
             if has_no_evidence && creation.is_none() {
@@ -246,43 +236,44 @@ impl Plan {
         if has_no_evidence && !self.evidence.is_new_with_table() {
             return Err(Concern::NoEvidence);
         }
-        self.compare_definitions(definition, options)?;
+        self.compare_definitions(definition)?;
 
         // A dropped sequence returns to service if the operator asks for that, or if the row has
         // lost an earlier revival. It must never be in service in two stores.
-        if options.revive && self.is_in_service_elsewhere(options) {
+        if self.premises.answers.revive && self.is_in_service_elsewhere() {
             return Err(self.move_state());
         }
-        let revives = options.revive
-            || (self.evidence.repair().revived().is_some() && !self.evidence.was_moved);
-        let stays_dropped = !revives && self.stays_dropped(definition, options)?;
-        if stays_dropped && !self.must_write_dropped_row(options) {
+        let revives = self.premises.answers.revive
+            || (self.evidence.repair().revived().is_some() && !self.evidence.was_moved());
+        let stays_dropped = !revives && self.stays_dropped(definition)?;
+        if stays_dropped && !self.must_write_dropped_row() {
             return Ok(Action::Skip);
         }
         self.stays_dropped = stays_dropped;
 
         // Clients may have reserved more IDs after the list was saved, and no margin covers those.
-        let was_saved_in_service = options.saved.iter().any(|saved| !saved.is_dropped);
-        if row.is_none() && options.margin == Some(0) && was_saved_in_service {
+        let was_saved_in_service =
+            self.evidence.supplied.saved.iter().any(|saved| !saved.is_dropped);
+        if row.is_none() && self.premises.margin() == Some(0) && was_saved_in_service {
             self.warnings.push(Concern::ListNotFinal);
         }
 
         if is_per_key {
-            Ok(self.decide_per_key(definition, options))
+            Ok(self.decide_per_key(definition))
         } else {
-            self.decide_ordinary(definition, options)
+            self.decide_ordinary(definition)
         }
     }
 
     /// Returns whether a sequence needs a recovery although it stays dropped.
-    fn must_write_dropped_row(&self, options: &RecoveryOptions) -> bool {
+    fn must_write_dropped_row(&self) -> bool {
         let evidence = &self.evidence;
         if evidence.row.is_none() {
             // A row that has existed returns as dropped. Otherwise its watermarks would report the
             // loss forever, and a client without them could create it from its start.
             return evidence.creation.is_some()
                 || !evidence.applicable.is_empty()
-                || !options.saved.is_empty();
+                || !self.evidence.supplied.saved.is_empty();
         }
 
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
@@ -290,13 +281,9 @@ impl Plan {
         evidence.is_dropped() && is_outdated
     }
 
-    fn decide_ordinary(
-        &mut self,
-        definition: Definition,
-        options: &RecoveryOptions,
-    ) -> Result<Action, Concern> {
+    fn decide_ordinary(&mut self, definition: Definition) -> Result<Action, Concern> {
         let Evidence { row, creation, .. } = self.evidence;
-        let target = self.propose(definition, options)?;
+        let target = self.propose(definition)?;
         self.target = Some(target);
         if target.next_id().is_none() && self.blockers.is_empty() {
             self.warnings.push(Concern::Exhausted);
@@ -315,7 +302,7 @@ impl Plan {
 
     /// Returns whether the sequence was moved, and no backup shows that the target has dropped it.
     /// Only that final state shows which IDs the target has issued.
-    fn is_in_service_elsewhere(&self, options: &RecoveryOptions) -> bool {
+    fn is_in_service_elsewhere(&self) -> bool {
         let Evidence { saved_move, creation, .. } = self.evidence;
         let Some(target) = self.evidence.moved_to().or(saved_move) else { return false };
         let is_final = |saved: &SavedSequence| {
@@ -326,14 +313,15 @@ impl Plan {
                 // A copy that the target has yet to revive keeps this store's identity.
                 && saved.created.is_some_and(|created| Some(created) != creation)
         };
-        !options.saved.iter().any(is_final) && !self.replaces_lost_target(options)
+        !self.evidence.supplied.saved.iter().any(is_final) && !self.replaces_lost_target()
     }
 
     /// Returns whether the operator has declared the target of the move lost, and has accounted for
     /// the IDs that it issued. None of this store's own sources shows those.
-    fn replaces_lost_target(&self, options: &RecoveryOptions) -> bool {
+    fn replaces_lost_target(&self) -> bool {
         let has_last_id = self.evidence.observations.iter().any(|it| it.source == Source::Operator);
-        options.new_store_lost && (has_last_id || self.evidence.has_key_list || self.is_in_doubt)
+        self.premises.answers.new_store_lost
+            && (has_last_id || self.evidence.has_key_list || self.premises.is_in_doubt())
     }
 
     /// Returns the action for a dropped sequence that has a row, and is not skipped.
@@ -347,10 +335,10 @@ impl Plan {
 
     /// Returns the value of the furthest unused watermark that would contradict the row, or that
     /// stands for the watermarks of keys.
-    fn foreign_watermark(&self, options: &RecoveryOptions) -> Option<i64> {
+    fn foreign_watermark(&self) -> Option<i64> {
         let Evidence { row, watermarks, applicable, .. } = &self.evidence;
         let unused = watermarks.found.iter().filter(|found| !applicable.contains(found));
-        (unused.map(|found| &found.watermark).chain(&options.of_copies))
+        (unused.map(|found| &found.watermark).chain(&self.evidence.supplied.of_copies))
             .filter(|watermark| watermark.row.is_per_key() || watermark.contradicts(row.as_ref()))
             .max_by_key(|watermark| watermark.position())
             .map(|watermark| watermark.row.timestamp.value)
@@ -358,18 +346,15 @@ impl Plan {
 
     /// Reports sources with another definition. Fails if one runs in the opposite direction,
     /// because its value cannot be compared.
-    fn compare_definitions(
-        &mut self,
-        definition: Definition,
-        options: &RecoveryOptions,
-    ) -> Result<(), Concern> {
+    fn compare_definitions(&mut self, definition: Definition) -> Result<(), Concern> {
         let watermarks = self.evidence.applicable.iter().map(|found| found.watermark.row);
         let is_per_key = self.evidence.is_per_key;
+        let supplied = &self.evidence.supplied;
         let given =
-            options.definition.map(|given| if is_per_key { given.to_strict() } else { given });
+            supplied.definition.map(|given| if is_per_key { given.to_strict() } else { given });
         let different: Vec<_> = watermarks
             .filter_map(|row| row.definition)
-            .chain(options.saved.iter().map(|saved| saved.definition))
+            .chain(supplied.saved.iter().map(|saved| saved.definition))
             .chain(given)
             .filter(|other| !other.widens_to(&definition))
             .collect();
@@ -386,12 +371,8 @@ impl Plan {
     ///
     /// Fails if only a saved list shows the drop while the row is in service, because the operator
     /// must decide which is right.
-    fn stays_dropped(
-        &mut self,
-        definition: Definition,
-        options: &RecoveryOptions,
-    ) -> Result<bool, Concern> {
-        if self.evidence.was_moved {
+    fn stays_dropped(&mut self, definition: Definition) -> Result<bool, Concern> {
+        if self.evidence.was_moved() {
             self.warnings.push(self.move_state());
             return Ok(true);
         }
@@ -400,10 +381,9 @@ impl Plan {
             return Ok(true);
         }
 
-        let is_dropped_in_list = options
-            .saved
-            .iter()
-            .any(|saved| saved.is_dropped && !self.was_revived(saved, definition));
+        let mut saved = self.evidence.supplied.saved.iter();
+        let is_dropped_in_list =
+            saved.any(|saved| saved.is_dropped && !self.was_revived(saved, definition));
         if self.evidence.row.is_some() {
             return if is_dropped_in_list { Err(Concern::DroppedInList) } else { Ok(false) };
         }
@@ -411,7 +391,7 @@ impl Plan {
         // The row is missing, so a drop may have been lost with it.
         let warning = if is_dropped_in_list {
             Concern::Dropped
-        } else if options.definition.is_none() && self.evidence.has_no_history() {
+        } else if self.evidence.supplied.definition.is_none() && self.evidence.has_no_history() {
             Concern::NewSequence
         } else {
             Concern::MayBeDropped
@@ -421,7 +401,7 @@ impl Plan {
     }
 
     fn move_state(&self) -> Concern {
-        if self.evidence.is_moving { Concern::Moving } else { Concern::Moved }
+        if self.evidence.is_moving() { Concern::Moving } else { Concern::Moved }
     }
 
     /// Returns whether the row has replaced the one that was saved as dropped. The store's own
@@ -441,17 +421,13 @@ impl Plan {
 
     /// Returns the target of an ordinary sequence: its furthest evidence, plus the margin. Adds a
     /// blocker if the jump needs the operator's confirmation.
-    fn propose(
-        &mut self,
-        definition: Definition,
-        options: &RecoveryOptions,
-    ) -> Result<Target, Concern> {
+    fn propose(&mut self, definition: Definition) -> Result<Target, Concern> {
         let evidence = &self.evidence;
         let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
         // A row that has reached its evidence, and is not in doubt, gets no margin. Repeating a
         // recovery therefore changes nothing.
         if !self.is_behind() {
-            if options.margin > Some(0) && !evidence.is_dropped() {
+            if self.premises.margin() > Some(0) && !evidence.is_dropped() {
                 self.warnings.push(Concern::margin_not_applied());
             }
             return Ok(Target { value: current, margin: 0, definition });
@@ -478,35 +454,34 @@ impl Plan {
         // that has a watermark's value but was written by another attempt (S17).
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
         let remaining = definition.remaining(furthest);
-        let choice = self.choose_margin(definition, furthest, options);
+        let choice = self.choose_margin(definition, furthest);
         let (Margin::Given(margin) | Margin::Default(margin)) = choice;
         // The margin is cut off at the end of the sequence, which is reported below.
-        let is_margin_past_end =
-            margin > remaining || (remaining == 0 && self.may_lack_ids(options));
+        let is_margin_past_end = margin > remaining || (remaining == 0 && self.may_lack_ids());
         let margin = margin.max(minimum).min(remaining);
 
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
         let given_margin = if matches!(choice, Margin::Given(_)) { margin } else { 0 };
         let jump = definition.remaining(trusted) - remaining + given_margin;
-        if jump > definition.max_unconfirmed_jump(trusted).max(options.max_jump) {
+        if jump > definition.max_unconfirmed_jump(trusted).max(self.premises.answers.max_jump) {
             self.blockers.push(Concern::LargeJump(jump));
         }
 
         // Whatever the operator has chosen, IDs up to the ceiling may have been issued (S33).
-        let margin = margin.max(self.ids_to_pass_ceiling(definition, furthest, options));
+        let margin = margin.max(self.ids_to_pass_ceiling(definition, furthest));
 
         // Add the margin, if any. The evidence may lie between two IDs of the sequence, so round
         // the result back to one, but never to a value behind the row.
         let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
         let value = definition.furthest(current, definition.align(last).unwrap_or(current));
         if is_margin_past_end {
-            self.report_cut_margin(Concern::MarginPastEnd, options);
+            self.report_cut_margin(Concern::MarginPastEnd);
         }
         Ok(Target { value, margin, definition })
     }
 
     /// Reports the scanned columns that cannot hold the IDs that follow the recovery.
-    fn check_columns(&mut self, options: &RecoveryOptions) {
+    fn check_columns(&mut self) {
         let Some(target) = self.target.filter(|_| !self.stays_dropped) else { return };
         let definition = target.definition;
         let key_margin = if self.is_behind() { target.margin } else { 0 };
@@ -519,7 +494,7 @@ impl Plan {
                 None => target.value,
             };
             match column.column_type.compare(&column.name, definition, value) {
-                Some(narrow) if narrow.is_full() && !options.is_confirmed() => {
+                Some(narrow) if narrow.is_full() && !self.premises.answers.is_confirmed() => {
                     self.blockers.push(Concern::NarrowColumn(narrow));
                 }
                 Some(narrow) => self.warnings.push(Concern::NarrowColumn(narrow)),
@@ -530,8 +505,11 @@ impl Plan {
 
     /// Reports a margin that does not fit within the bounds. The lost writes may include a
     /// widening, and repeating that would then reissue IDs.
-    pub(super) fn report_cut_margin(&mut self, concern: Concern, options: &RecoveryOptions) {
-        if self.is_in_doubt && !self.stays_dropped && !options.is_confirmed() {
+    pub(super) fn report_cut_margin(&mut self, concern: Concern) {
+        if self.premises.is_in_doubt()
+            && !self.stays_dropped
+            && !self.premises.answers.is_confirmed()
+        {
             self.blockers.push(concern);
         } else if self.evidence.is_per_key {
             self.warnings.push(concern);

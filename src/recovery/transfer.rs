@@ -12,15 +12,15 @@
 //!
 //! Both stores record the move in their *journal*, whose entries name the other store by a UUID,
 //! its *tag*. A move's entry is *open* until it has finished. A dropped row is `retired`, and a
-//! sequence is *live* if it was in service before the move. `recovery/mod.rs` defines the other
-//! terms.
+//! sequence is *live* if it was in service before the move.
 
 use uuid::Uuid;
 
 use super::keys::{Progress, read_key_watermarks};
 use super::move_lock::{self, Lock};
-use super::run::{Purpose, Servers};
-use super::{Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped};
+use super::{
+    Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped, read_evidence,
+};
 use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
     Advance, Batch, Catalog, Operation, admission, blocked, changed, clones, dropping, inventory,
@@ -30,7 +30,6 @@ use crate::claim::reconcile::reconcile;
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Entry, Kind, Repair, WatermarkKind, refused};
 use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
-use crate::recovery::ext::CatalogExt as _;
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -110,7 +109,7 @@ impl<I: Input> Transfer<I> {
         let in_source = admission::enter(&self.source).await?;
         let tag = moves::store_tag(target).await?;
         self.repair(target, tag).await?;
-        self.recovery.plan_with(Purpose::Inspect, Servers::Ask).await?;
+        self.recovery.survey_with_servers().await?;
         self.check(Some(target)).await?;
         let mut sequences = self.sequences.clone();
 
@@ -498,7 +497,7 @@ async fn read_claims(
         return Ok((row, keys.transpose()?));
     }
 
-    let mut evidence = source.evidence(&sequence.name).await?;
+    let mut evidence = read_evidence(source, &sequence.name).await?;
     let repair = Repair { row: Some(row), ..evidence.repair() };
     let row = repair.goal(row.created, source.begin().await?.0.attempt()?).unwrap_or(row);
 
@@ -615,8 +614,8 @@ async fn is_done(
     moved: Option<Entry>,
 ) -> Result<bool, Error> {
     let Transferred { name, row, is_live, creation, .. } = sequence;
-    let evidence = target.evidence(name).await?;
-    let is_under_way = moved.is_some_and(|entry| entry.is_open || evidence.is_moving);
+    let evidence = read_evidence(target, name).await?;
+    let is_under_way = moved.is_some_and(|entry| entry.is_open || evidence.is_moving());
     // An earlier run has finished only if neither store shows the move as open. The source alone
     // cannot tell, because it may have lost its open entry.
     let is_finished = match moved.filter(|_| !is_under_way) {

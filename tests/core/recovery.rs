@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::recovery::{Concern, Input, Plan, RecoveryRun};
-use lamport_seq::__private::{CatalogExt as _, ColumnType, ScannedColumn, open_sequence};
+use lamport_seq::__private::recovery::{
+    Concern, Input, Plan, RecoveryRun, apply_plan, plan_recovery, read_inventory,
+};
+use lamport_seq::__private::{ColumnType, ScannedColumn, open_sequence};
 use lamport_seq::recovery::{Action, RecoveryOptions, SavedSequence, Source};
 use lamport_seq::store::{
     DurableWatermark, RecordKind, Row, StoreError, StoreErrorKind, WatermarkOptions,
@@ -65,17 +67,17 @@ impl Fixture {
     }
 
     async fn plan(&self, options: RecoveryOptions) -> Plan {
-        self.catalog().plan_recovery("orders", &options).await.unwrap()
+        plan_recovery(&self.catalog(), "orders", &options).await.unwrap()
     }
 
     /// Recovers the sequence, and checks that a second run leaves its row alone.
     async fn recover(&self, options: RecoveryOptions) -> Plan {
         let plan = self.plan(options.clone()).await;
-        self.catalog().recover(&plan).await.unwrap();
+        apply_plan(&self.catalog(), &plan).await.unwrap();
         let row = stored(&self.store).await;
         assert_eq!(row.timestamp.value, plan.target.unwrap().value);
         let repeat = self.plan(options).await;
-        self.catalog().recover(&repeat).await.unwrap();
+        apply_plan(&self.catalog(), &repeat).await.unwrap();
         assert_eq!((repeat.action, stored(&self.store).await), (Action::Keep, row));
         plan
     }
@@ -165,7 +167,7 @@ async fn interrupted_advance_adds_the_margin_once() {
         let fixture = Fixture::rolled_back(Definition::default()).await;
         let plan = fixture.plan(options()).await;
         fixture.store.next_swaps([fault]);
-        drop(timeout(Duration::from_millis(1), fixture.catalog().recover(&plan)).await);
+        drop(timeout(Duration::from_millis(1), apply_plan(&fixture.catalog(), &plan)).await);
         fixture.recover(options()).await;
         assert_eq!(fixture.next_id().await.unwrap(), 1_000_011, "{fault:?}");
     }
@@ -176,7 +178,7 @@ async fn interrupted_restore_can_be_repeated() {
     let mut fixture = Fixture::rolled_back(Definition::default()).await;
     fixture.set_row(None);
     fixture.store.fail_insertions(StoreErrorKind::Refused);
-    fixture.catalog().recover(&fixture.plan(options()).await).await.unwrap_err();
+    apply_plan(&fixture.catalog(), &fixture.plan(options()).await).await.unwrap_err();
     fixture.store.memory = std::mem::take(&mut fixture.store).memory;
     fixture.recover(options()).await;
     assert_eq!(fixture.next_id().await.unwrap(), 1_000_011);
@@ -188,10 +190,10 @@ async fn stale_plan_neither_moves_back_nor_undoes_a_drop() {
     fixture.set_row(None);
     let plan = fixture.recover(options()).await;
     fixture.next_id().await.unwrap();
-    fixture.catalog().recover(&plan).await.unwrap();
+    apply_plan(&fixture.catalog(), &plan).await.unwrap();
     assert_eq!(fixture.next_id().await.unwrap(), 1_000_021);
     fixture.catalog().drop("orders").await.unwrap();
-    fixture.catalog().recover(&plan).await.unwrap_err();
+    apply_plan(&fixture.catalog(), &plan).await.unwrap_err();
     assert!(stored(&fixture.store).await.retired);
 }
 
@@ -201,7 +203,7 @@ async fn s6_dropped_sequence_is_revived_only_on_request() {
     let listed = options().saved("list", SavedSequence::new(10, Definition::default(), true));
     assert_eq!(ids(&fixture.plan(listed).await.blockers), ["dropped-in-list"]);
     fixture.catalog().drop("orders").await.unwrap();
-    fixture.catalog().recover(&fixture.plan(options()).await).await.unwrap();
+    apply_plan(&fixture.catalog(), &fixture.plan(options()).await).await.unwrap();
     assert!(stored(&fixture.store).await.retired);
     assert_eq!(fixture.recover(options().revive(true)).await.action, Action::Revive);
     assert_eq!(fixture.next_id().await.unwrap(), 1_000_011);
@@ -217,11 +219,11 @@ async fn s31_revival_continues_beyond_a_row_that_was_repaired_since_its_plan() {
         let plan = fixture.plan(options().revive(true)).await;
         let timestamp = LamportTimestamp::new(5_000_000, Uuid::new_v4());
         fixture.set_row(Some(Row { timestamp, ..dropped }));
-        fixture.catalog().recover(&plan).await.unwrap();
+        apply_plan(&fixture.catalog(), &plan).await.unwrap();
         assert_eq!(fixture.next_id().await.unwrap(), 5_000_001);
 
         fixture.catalog().drop("orders").await.unwrap();
-        fixture.catalog().recover(&plan).await.unwrap_err();
+        apply_plan(&fixture.catalog(), &plan).await.unwrap_err();
         assert!(stored(&fixture.store).await.retired);
     }
 }
@@ -252,7 +254,7 @@ async fn s12_implausible_input_blocks_the_recovery() {
     ] {
         let plan = fixture.plan(options).await;
         assert_eq!(ids(&plan.blockers), [blocker]);
-        let error = fixture.catalog().recover(&plan).await.unwrap_err();
+        let error = apply_plan(&fixture.catalog(), &plan).await.unwrap_err();
         assert!(matches!(error, Error::RecoveryBlocked { .. }), "{error}");
     }
     assert_eq!(fixture.next_id().await.unwrap(), 1);
@@ -279,7 +281,7 @@ async fn other_instances_count_only_if_they_held_a_current_sequence() {
         let (name, deadline) = (name.parse().unwrap(), Instant::now() + TIMEOUT);
         fixture.independent.raise_watermark("shop", &name, watermark, deadline).await.unwrap();
     }
-    let inventory = fixture.catalog().inventory().await.unwrap();
+    let inventory = read_inventory(&fixture.catalog()).await.unwrap();
     assert_eq!(inventory.names.len(), 3);
     for (name, all, action) in [
         ("lost", false, Action::Restore),
@@ -287,7 +289,7 @@ async fn other_instances_count_only_if_they_held_a_current_sequence() {
         ("unrelated", true, Action::Restore),
     ] {
         let options = options().instances(inventory.instances.clone()).all_watermarks(all);
-        assert_eq!(fixture.catalog().plan_recovery(name, &options).await.unwrap().action, action);
+        assert_eq!(plan_recovery(&fixture.catalog(), name, &options).await.unwrap().action, action);
     }
 }
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::{CatalogExt as _, admin, open_per_key, open_sequence};
+use lamport_seq::__private::recovery::{apply_plan, plan_recovery};
+use lamport_seq::__private::{admin, open_per_key, open_sequence};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{
     Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore,
@@ -195,12 +196,12 @@ async fn s31_recovery_of_keys_continues_after_a_repair_but_not_after_a_new_drop(
         }
         let catalog = Catalog::new(&databases.handle_to(MemoryStore::new()));
         let options = RecoveryOptions::default().revive(was_dropped).complete(true);
-        let plan = catalog.plan_recovery("tickets", &options).await.unwrap();
+        let plan = plan_recovery(&catalog, "tickets", &options).await.unwrap();
         admin::reconcile(&catalog, &mut |_| ()).await.unwrap();
         if is_dropped_later {
             catalog.drop("tickets").await.unwrap();
         }
-        let recovered = catalog.recover(&plan).await;
+        let recovered = apply_plan(&catalog, &plan).await;
         assert_eq!(recovered.is_err(), is_dropped_later, "{recovered:?}");
         assert_eq!(catalog.get("tickets").await.unwrap().retired, is_dropped_later);
     }

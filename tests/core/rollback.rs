@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _, admin};
+use lamport_seq::__private::recovery::read_evidence;
+use lamport_seq::__private::{StoreHandleExt as _, admin};
 use lamport_seq::store::{
     DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkOptions, WatermarkStore,
@@ -462,7 +463,7 @@ async fn s17_listings_skip_an_optional_location_only_if_it_does_not_exist() {
     let catalog = Catalog::new(&cluster.handle().with_watermarks(options));
     let tickets = catalog.create_per_key("tickets", Definition::default()).await.unwrap().name;
     let compare_keys =
-        async || admin::compare_keys(&catalog, &mut catalog.evidence(&tickets).await?).await;
+        async || admin::compare_keys(&catalog, &mut read_evidence(&catalog, &tickets).await?).await;
     for location in [&host, &cluster.table] {
         for kind in [StoreErrorKind::Corrupt, StoreErrorKind::Unknown, StoreErrorKind::Refused] {
             *location.read_error.lock().unwrap() = Some(kind);

@@ -4,17 +4,18 @@
 //! first compared with its *evidence*: what watermarks and other records outside the row show to be
 //! reserved.
 
+use std::collections::BTreeSet;
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use anyhow::Context as _;
 use lamport_seq::__private::admin::{self, Batch};
-use lamport_seq::__private::recovery::{Concern, Input as _, KeyValues, RecoveryRun};
+use lamport_seq::__private::recovery::{Concern, Input as _, KeyValues, Plan, RecoveryRun};
 use lamport_seq::__private::text::atomic_write;
 use lamport_seq::recovery::{Action, RecoveryOptions};
 use lamport_seq::store::StoreErrorKind;
-use lamport_seq::{SequenceInfo, SequenceName};
-use serde_json::json;
+use lamport_seq::{Catalog, Error, SequenceInfo};
+use serde_json::{Value, json};
 
 use super::status;
 use crate::backup::Writer;
@@ -30,7 +31,8 @@ use crate::{definition, lost_writes, target};
 ///
 /// `lseq recover --from FILE` reads the file. Clients can keep running, but the backup then lacks
 /// their later reservations. The file appears only when it is complete. An existing file is never
-/// replaced, and a store that has lost writes is refused.
+/// replaced, and a store that has lost writes is refused. A sequence that is stopped by itself is
+/// marked in the file, so that a recovery from it adds a margin.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq backup ids.jsonl
@@ -62,6 +64,11 @@ impl Args {
             }
         };
 
+        for Saved { info, .. } in sequences.iter().filter(|saved| saved.is_stopped) {
+            let hint = lost_writes::hint();
+            context.printer.warning(&format!("`{}` is saved as stopped; {hint}", info.name));
+        }
+
         let write = |output: &mut dyn Write| write(&connection, &sequences, context, output);
         if is_piped {
             write(&mut status_line::Stdout).context("cannot write the backup")?;
@@ -87,9 +94,30 @@ struct Saved {
     info: SequenceInfo,
     /// The tag of the store that the sequence was moved to.
     moved_to: Option<String>,
+    is_stopped: bool,
 }
 
-/// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
+impl Saved {
+    async fn read(catalog: Catalog, plan: &Plan, is_stopped: bool) -> Result<Self, Error> {
+        let evidence = &plan.evidence;
+        let moved_to = evidence.moved_to().map(|tag| tag.to_string());
+        if !is_stopped {
+            return Ok(Self { info: catalog.get(&evidence.name).await?, moved_to, is_stopped });
+        }
+
+        // The backup may outlive the other evidence, so it takes the furthest value of all.
+        let mut info = admin::inspect(&catalog, &evidence.name).await?;
+        info.rollback = None;
+        for seen in evidence.contradictions() {
+            let ascends = info.definition.increment_by() > 0;
+            let value = &mut info.timestamp.value;
+            *value = if ascends { seen.value.max(*value) } else { seen.value.min(*value) };
+        }
+        Ok(Self { info, moved_to, is_stopped })
+    }
+}
+
+/// Returns all sequences, unless the evidence shows a loss that may have affected any of them.
 fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Result<Vec<Saved>> {
     let catalog = connection.client().catalog();
     // Disregard the watermarks of an unrelated store with the same name, which would otherwise
@@ -101,11 +129,12 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let planned = connection.wait(recovery.survey());
     check_reachable(&recovery)?;
     planned?;
-    let exempt_none = |_: &SequenceName| false;
-    recovery.check_healthy(exempt_none).map_err(|error| lost_writes::refusal("back up", error))?;
+    let stopped: BTreeSet<_> = recovery.stopped_alone().collect();
+    let checked = recovery.check_healthy(|name| stopped.contains(name));
+    checked.map_err(|error| lost_writes::refusal("back up", error))?;
 
     let plans: Vec<_> = recovery.plans().flat_map(|(_, plan)| plan).collect();
-    if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {
+    if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving()) {
         let message = format!("cannot back up sequence `{}`", plan.evidence.name);
         return Err(Failure::refused(message).hint(Concern::Moving.to_string()).into());
     }
@@ -113,9 +142,8 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     // A sequence that was dropped or belongs to another store may have evidence but no row.
     let stored =
         plans.into_iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
-    let sequences = Batch::new(&catalog).try_run(stored, |catalog, plan| async move {
-        let info = catalog.get(&plan.evidence.name).await?;
-        Ok(Saved { info, moved_to: plan.evidence.moved_to().map(|tag| tag.to_string()) })
+    let sequences = Batch::new(&catalog).try_run(stored, |catalog, plan| {
+        Saved::read(catalog, plan, stopped.contains(&plan.evidence.name))
     });
     let sequences = connection.wait(sequences)?;
 
@@ -157,11 +185,14 @@ fn write(
     let headrooms = connection.wait(Batch::new(&catalog).try_run(sequences, read_headroom))?;
 
     let mut keys = 0;
-    for (Saved { info: sequence, moved_to }, headroom) in sequences.iter().zip(headrooms) {
+    for (Saved { info: sequence, moved_to, is_stopped }, headroom) in
+        sequences.iter().zip(headrooms)
+    {
         let created = sequence.created.map(|id| id.to_string());
         let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });
         let headroom = headroom.ids().map_or_default(|ids| json!({ "headroom": ids }));
-        writer.line(&definition::merge([status::object(sequence), origin, headroom]))?;
+        let stop = if *is_stopped { json!({ "stopped": true }) } else { Value::Null };
+        writer.line(&definition::merge([status::object(sequence), origin, headroom, stop]))?;
         let Some(values) = sequence.per_key.then(|| stored_keys.next()).flatten() else { continue };
 
         let mut page = values.page(None)?;

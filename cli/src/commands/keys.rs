@@ -1,7 +1,7 @@
 //! `lseq keys`
 
-use lamport_seq::__private::recovery::KeyChange;
-use lamport_seq::__private::{CatalogExt as _, admin};
+use lamport_seq::__private::admin;
+use lamport_seq::__private::recovery::{KeyChange, read_evidence};
 use lamport_seq::{CorruptSequence, Key, SequenceInfo, SequenceName};
 use serde_json::json;
 
@@ -106,7 +106,7 @@ impl Args {
 /// which the listing cannot show.
 fn check_watermarks(connection: &Connection, name: &SequenceName) -> anyhow::Result<()> {
     let catalog = connection.client().catalog();
-    let mut evidence = connection.wait(catalog.evidence(name))?;
+    let mut evidence = connection.wait(read_evidence(&catalog, name))?;
     let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
 
     if let Some(KeyChange { key, evidence: reached, .. }) = compared.examples.first() {

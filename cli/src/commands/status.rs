@@ -4,8 +4,9 @@ mod gaps;
 mod sequences;
 mod store;
 
+use lamport_seq::__private::recovery::read_evidence;
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::__private::{CatalogExt as _, Suggestion, admin, widening_hint};
+use lamport_seq::__private::{Suggestion, admin, widening_hint};
 use lamport_seq::{Error, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 
@@ -168,9 +169,9 @@ fn convert_hint() -> String {
 /// Says why a sequence is out of service. A move drops the row too, so that is the answer if the
 /// evidence of a move cannot be read.
 fn retired_state(connection: &Connection, name: &SequenceName) -> &'static str {
-    match connection.wait(connection.client().catalog().evidence(name)) {
+    match connection.wait(read_evidence(&connection.client().catalog(), name)) {
         // This store may be either the source or the target of that move.
-        Ok(evidence) if evidence.is_moving => "in an unfinished move",
+        Ok(evidence) if evidence.is_moving() => "in an unfinished move",
         Ok(evidence) if evidence.moved_to().is_some() => "moved to another store",
         _ => "dropped",
     }

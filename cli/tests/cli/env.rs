@@ -284,6 +284,10 @@ pub(crate) fn signal(id: i32, number: Signal) {
     sent.unwrap();
 }
 
+pub(crate) fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
 pub(crate) fn exists(path: &Path) -> bool {
     path.try_exists().unwrap()
 }

@@ -2,13 +2,9 @@
 
 use test_support::assert_contains;
 
-use crate::env::{TestEnv, exists};
+use crate::env::{TestEnv, exists, words};
 
 const CONFIG_HINT: &str = "repeat the command with `--config lseq.toml`";
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 fn beside_a_configuration() -> TestEnv {
     let env = TestEnv::bare();

@@ -2,9 +2,8 @@
 
 use std::error::Error as _;
 
-use lamport_seq::__private::CatalogExt as _;
 use lamport_seq::__private::cql::scan::{Column, ScanProgress, ScanSummary, scan, scan_keys};
-use lamport_seq::__private::recovery::{KeyAdvance, KeyValues};
+use lamport_seq::__private::recovery::{KeyAdvance, KeyValues, read_evidence};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, Store as _, StoreError, StoreErrorKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
@@ -73,7 +72,7 @@ async fn read_keys(
     on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
 ) -> ReadResult<(ScanSummary, Counters)> {
     let failed = |error: Error| Unreadable::because("cannot read the keys", &error);
-    let evidence = catalog.evidence(sequence).await.map_err(failed)?;
+    let evidence = read_evidence(&catalog, sequence).await.map_err(failed)?;
     let definition = evidence.definition.filter(|_| evidence.is_per_key);
     let definition = definition
         .ok_or_else(|| Unreadable::new(format!("found no per-key sequence `{sequence}`")))?;

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use lamport_seq::__private::admin::Batch;
 use lamport_seq::__private::cql::CqlStoreExt as _;
-use lamport_seq::__private::recovery::{Evidence, KeyReport};
+use lamport_seq::__private::recovery::{Evidence, KeyReport, survey};
 use lamport_seq::__private::store::WatermarkFailure;
-use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _, Suggestion, admin};
+use lamport_seq::__private::{StoreHandleExt as _, Suggestion, admin};
 use lamport_seq::recovery::Source;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkKind};
@@ -136,13 +136,13 @@ fn record_state(evidence: &Evidence, result: &mut Losses) {
         return;
     }
 
-    if evidence.is_moving {
+    if evidence.is_moving() {
         result.moving.push(evidence.name.clone());
     } else if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) =
         evidence.problem()
     {
         result.stopped.push((evidence.name.clone(), cause));
-    } else if evidence.was_moved {
+    } else if evidence.was_moved() {
         result.moved.push(evidence.name.clone());
     }
 }
@@ -244,7 +244,7 @@ async fn gather(
     let mut all = vec![None; names.len()];
     let surveys = names.iter().zip(&mut all);
     let surveys = Batch::new(&catalog).run(surveys, |catalog, (name, read)| async move {
-        let evidence = catalog.survey(name).await;
+        let evidence = survey(&catalog, name).await;
         let failure = failure(store, &evidence);
         *read = Some(evidence.map_err(|error| unreadable_row(&error)));
         failure.map_or(Ok(()), Err)

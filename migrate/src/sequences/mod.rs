@@ -7,8 +7,8 @@ mod place;
 mod stored;
 mod target;
 
-use lamport_seq::__private::recovery::Evidence;
-use lamport_seq::__private::{CatalogExt as _, StoreHandleExt as _};
+use lamport_seq::__private::StoreHandleExt as _;
+use lamport_seq::__private::recovery::{Evidence, read_evidence};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 
 use self::concurrent::{run_concurrently, with_names};
@@ -72,8 +72,9 @@ impl Sequences {
 
     /// Reads all that is known about each sequence's reservations.
     pub(crate) async fn evidence(&self, names: &[SequenceName]) -> Vec<Result<Evidence, Problem>> {
-        let call =
-            |catalog: Catalog, name: SequenceName| async move { catalog.evidence(&name).await };
+        let call = |catalog: Catalog, name: SequenceName| async move {
+            read_evidence(&catalog, &name).await
+        };
         with_names(names, run_concurrently(self, names.iter().cloned(), call).await)
     }
 }

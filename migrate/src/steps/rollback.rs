@@ -280,7 +280,7 @@ fn not_resumed(plan: &Plan, info: &SequenceInfo, problem: EntryError) -> Problem
 /// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation
 /// records. Those are optional, so a failure to read them is ignored.
 fn check_evidence(plan: &Plan, name: &SequenceName, evidence: &Evidence) -> Result<(), Problem> {
-    if evidence.was_moved {
+    if evidence.was_moved() {
         let problem = "the sequence was moved to another store, which has issued its IDs since; use \
             that store, and set `store` under [seeded] to its URL";
         return Err(Problem::new(name, problem));

@@ -1,8 +1,6 @@
 //! Advances one key of many past its evidence.
 //!
-//! A key's *evidence* is its furthest ID that a watermark or the caller knows of. The *margin* is a
-//! number of IDs to leave out beyond that. For example, a key whose row is at 20, with evidence of
-//! 30 and a margin of 100, moves to 130.
+//! A key whose row is at 20, with evidence of 30 and a margin of 100, moves to 130.
 
 use crate::catalog::{Advance, KeyAccess, KeyCatalog};
 use crate::error::{Error, StopCause};
@@ -12,7 +10,7 @@ use crate::store::Row;
 use crate::values::{Definition, Key};
 
 /// Options for [`KeyValues::advance`](super::KeyValues::advance).
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct KeyAdvance {
     pub(super) concurrency: u8,

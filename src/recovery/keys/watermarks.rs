@@ -2,7 +2,7 @@
 //!
 //! A *location* is a database or directory that keeps watermarks. It keeps those of keys separately
 //! for each *instance*, or set of tables, that the store has had. A *source* is one such group in
-//! one location. `recovery/mod.rs` defines the other terms.
+//! one location.
 
 use super::Progress;
 use super::values::KeyValues;

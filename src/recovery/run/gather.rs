@@ -1,26 +1,24 @@
-//! Selects the sequences of a recovery, and gathers their evidence.
-//!
-//! The *inventory* lists the sequences that are known to exist, and each one that is examined
-//! becomes a *candidate*. A sequence is *in doubt* if it may have lost writes that no source shows.
-//! An open *margin entry* in the journal then stops it until a recovery has advanced it.
-//! `recovery/mod.rs` defines the other terms.
+//! Selects the sequences of a run, and reads its [`Facts`](super::facts::Facts).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::candidate::{self, Candidate};
-use super::{Input, Proposal, RecoveryRun};
-use crate::catalog::Batch;
+use super::data::Tables;
+use super::decision::{Decision, Job, Planned, Request, decide};
+use super::facts::Examined;
+use super::{Input, RecoveryRun};
+use crate::catalog::{Batch, Catalog, moves};
 use crate::error::Error;
-use crate::evidence::{Entry, Kind};
-use crate::recovery::ext::CatalogExt as _;
-use crate::recovery::options::Completeness::Incomplete;
-use crate::recovery::plan::MARGIN_IDS;
-use crate::recovery::{Inventory, RecoveryOptions};
-use crate::store::{StoreError, StoreErrorKind};
-use crate::values::SequenceName;
+use crate::evidence::{Declaration, Entry, Journal, Kind};
+use crate::recovery::answers::Completeness::Incomplete;
+use crate::recovery::answers::Selection;
+use crate::recovery::{
+    Concern, Evidence, Inventory, RecoveryOptions, plan_recovery, read_inventory, request_evidence,
+};
+use crate::store::{DurableWatermark, StoreError, StoreErrorKind};
+use crate::values::{Key, SequenceName};
 
 /// The time within which a running server reacts to a notice (S20).
 const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
@@ -29,139 +27,127 @@ const CHECK_TIME_PER_REQUEST: u32 = 2;
 
 /// Whether a run asks running servers to publish their evidence, which takes writes and a wait.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::recovery) enum Servers {
+pub(super) enum Servers {
     Ask,
     Ignore,
 }
 
-/// Why a run gathers evidence.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::recovery) enum Purpose {
-    /// To plan or apply a recovery, for which the operator must say what becomes of an unfinished
-    /// one.
-    Recover,
-    /// To check the store or to publish evidence, which moves no row.
-    Inspect,
-}
+type Names = BTreeSet<SequenceName>;
+/// The watermarks that this host has from clusters that look like copies of the store.
+type Copies = BTreeMap<SequenceName, Vec<DurableWatermark>>;
 
-/// Whether to scan the tables of a sequence that is not in doubt.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Tables {
-    ScanIfNeeded,
-    Omit,
-}
-
-/// The result of asking running servers for their evidence.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Asked {
-    /// They have had the time to publish it.
-    Servers,
-    /// The wait is turned off, or no server can follow the store.
-    Nobody,
+/// Which sequences exist, and which of them the operator has selected.
+struct Scope {
+    request: Request,
+    inventory: Inventory,
+    copies: Copies,
+    selected: Names,
+    selection: Selection,
 }
 
 impl<I: Input> RecoveryRun<I> {
-    /// Gathers the evidence for the selected sequences and for those that an earlier run has left
-    /// unfinished. Also examines all others if that shows or suggests lost writes, if the
-    /// operator says that the evidence is incomplete, or if the run continues a recovery.
-    pub(super) async fn gather(&mut self, purpose: Purpose, servers: Servers) -> Result<(), Error> {
-        let mut inventory = self.catalog.inventory().await?;
-        // If the operator has named no sequence, all of them are selected.
-        let asked = if self.names.is_empty() { &inventory.names } else { &self.names };
-        if servers == Servers::Ask && self.ask_servers(asked).await? == Asked::Servers {
-            // A server may have published a sequence that no other source knows.
-            inventory = self.catalog.inventory().await?;
-        }
+    /// Examines the selected sequences and those that are stopped. Also examines all others if the
+    /// store may have lost writes.
+    pub(super) async fn gather(&mut self, request: Request, servers: Servers) -> Result<(), Error> {
+        let scope = self.read_scope(request, servers).await?;
+        self.read_store(&scope).await?;
 
-        self.read_copies(&inventory).await?;
-        let mut selected = self.names.clone();
-        if self.names.is_empty() {
-            selected.extend(inventory.names.iter().chain(self.copies.keys()).cloned());
-            selected.extend(self.input.names());
-        }
-
-        self.read_margins(&inventory).await?;
-        self.find_lost_protection().await?;
-        self.read_signs().await?;
-        // An open margin entry marks an unfinished recovery. Ignore those of unknown sequences,
-        // because a name that was once mistyped would otherwise stay unfinished forever.
-        let is_known =
-            |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
-        self.margins.entries.retain(|name, entry| is_known(name) || !entry.is_open);
-        if purpose == Purpose::Recover {
-            let chosen = self.margins.choose(self.options.if_unfinished);
-            chosen.map_err(|error| self.catalog.store.refused(error))?;
-        }
-
-        let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
-        let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
-        self.examine(&first, &selected, &inventory, Tables::ScanIfNeeded).await?;
-        self.check_new_sequences(&inventory).await?;
-
-        let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
-        let may_have_loss = self.has_new_loss
-            || self.options.completeness == Incomplete
-            || self.margins.current.is_some()
-            || self.candidates.iter().any(Candidate::continues_table);
-        if may_have_loss && !others.is_empty() {
-            if servers == Servers::Ask {
-                self.ask_servers(&others).await?;
-            }
-            self.examine_others(&others, &selected, &inventory).await?;
-            self.candidates.sort_by(|a, b| a.name.cmp(&b.name));
-        }
-        self.check_other_tables()
-    }
-
-    /// Examines the sequences that were not selected. If the operator only starts new sequences
-    /// from their columns, the tables of the others are scanned only once one of them shows a loss.
-    async fn examine_others(
-        &mut self,
-        others: &BTreeSet<SequenceName>,
-        selected: &BTreeSet<SequenceName>,
-        inventory: &Inventory,
-    ) -> Result<(), Error> {
-        if self.only_starts_sequences() {
-            let examined = self.candidates.len();
-            self.examine(others, selected, inventory, Tables::Omit).await?;
-            if !self.has_new_loss {
-                return Ok(());
-            }
-            self.candidates.truncate(examined);
-        }
-        self.examine(others, selected, inventory, Tables::ScanIfNeeded).await
-    }
-
-    /// Reads what this host knows from clusters that look like copies, unless the operator has said
-    /// whether that applies. An earlier production cluster looks just like a rehearsal (S41).
-    async fn read_copies(&mut self, inventory: &Inventory) -> Result<(), Error> {
-        if self.options.all_watermarks || self.options.own_watermarks {
+        let stopped = scope.inventory.names.iter().filter(|name| self.facts.margins.is_open(name));
+        let first: Names = stopped.chain(&scope.selected).cloned().collect();
+        self.examine(&first, &scope, Tables::ScanIfNeeded).await?;
+        if matches!(request.job, Job::Check | Job::Publish) {
             return Ok(());
         }
-        let locations = self.catalog.store.locations();
-        match self.catalog.retry(&|until| Box::pin(locations.read_copies(until))).await {
-            Ok(copies) => self.copies = copies,
-            // The location is reported as unreadable.
-            Err(_) if !inventory.unreadable.is_empty() => {}
-            Err(error) => return Err(error),
-        }
+        let others = scope.inventory.names.difference(&first).cloned().collect();
+        self.examine_others(&others, &scope, servers).await?;
+
+        // A sequence that another's loss puts in doubt needs its tables and all of its keys.
+        let sequences = decide(&self.facts, request)?.sequences;
+        let premises: Vec<_> = sequences.into_iter().map(|it| (it.name, it.premises)).collect();
+        self.scan_tables_in_doubt(&premises).await;
+        self.preview_keys(&premises).await;
         Ok(())
     }
 
-    /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know
-    /// further sequences could not be listed.
-    async fn read_margins(&mut self, inventory: &Inventory) -> Result<(), Error> {
-        self.unlisted.clone_from(&inventory.unreadable);
-        // With names, each plan has the location as a blocker.
-        if let Some(unreadable) = self.unlisted.first()
-            && self.names.is_empty()
-            && !self.options.ignore_unreadable
+    async fn read_scope(&mut self, request: Request, servers: Servers) -> Result<Scope, Error> {
+        // A host always publishes all of its evidence.
+        let is_named = !self.names.is_empty() && request.job != Job::Publish;
+        let mut inventory = read_inventory(&self.catalog).await?;
+        let asked = if is_named { &self.names } else { &inventory.names };
+        if self.ask_servers(asked, servers).await? == Servers::Ask {
+            // A server may have published a sequence that no other source knows.
+            inventory = read_inventory(&self.catalog).await?;
+        }
+
+        // S41: an earlier production cluster looks just like a rehearsal, so the operator must say
+        // whether its watermarks apply.
+        let mut copies = Copies::new();
+        if !request.answers.all_watermarks && !request.answers.own_watermarks {
+            let locations = self.catalog.store.locations();
+            match self.catalog.retry(&|until| Box::pin(locations.read_copies(until))).await {
+                // The location is reported as unreadable.
+                Err(_) if !inventory.unreadable.is_empty() => {}
+                read => copies = read?,
+            }
+        }
+
+        let known = inventory.names.iter().chain(copies.keys()).cloned().chain(self.input.names());
+        let (selected, selection) = if is_named {
+            (self.names.clone(), Selection::Named)
+        } else {
+            (known.collect(), Selection::All)
+        };
+        Ok(Scope { request, inventory, copies, selected, selection })
+    }
+
+    /// Reads the facts about the store as a whole.
+    async fn read_store(&mut self, scope: &Scope) -> Result<(), Error> {
+        let Scope { request: Request { job, answers }, inventory, selected, .. } = scope;
+        self.facts.unlisted.clone_from(&inventory.unreadable);
+        // The location may know further sequences. With names, each plan has it as a blocker.
+        if let Some(unreadable) = inventory.unreadable.first()
+            && scope.selection == Selection::All
+            && !answers.ignore_unreadable
         {
             let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string());
             return Err(self.catalog.store.refused(error));
         }
-        self.margins.entries = self.list_entries(Kind::Margin).await?;
-        self.margins.recovery = self.list_entries(Kind::Recovery).await?.into_values().next();
+
+        let mut entries = self.list_entries(Kind::Margin).await?;
+        // A name that was once mistyped must not stay unfinished forever.
+        let is_known = |name: &_| inventory.names.contains(name) || selected.contains(name);
+        entries.retain(|name, entry| is_known(name) || !entry.is_open);
+        let recovery = self.list_entries(Kind::Recovery).await?.into_values().next();
+        (self.facts.margins.entries, self.facts.margins.recovery) = (entries, recovery);
+        if matches!(job, Job::Recover | Job::Revive) {
+            let chosen = self.facts.margins.choose(answers.if_unfinished);
+            chosen.map_err(|error| self.catalog.store.refused(error))?;
+        }
+
+        let lost = self.catalog.with_journal(|journal: Journal<'_>| async move {
+            journal.lost_protection(&journal.read_declarations().await?).await
+        });
+        self.facts.lost_protection = match lost.await {
+            // The operator has been told which locations are unreadable.
+            Err(_) if !inventory.unreadable.is_empty() => None,
+            // `lseq init` declares a watermark store again, because that needs its own checks.
+            lost => lost?.filter(|protection| *protection != Declaration::Independent),
+        };
+
+        // This comes before the evidence, so that a restore during the run still shows afterward.
+        self.facts.signs = if matches!(self.facts.lost_protection, Some(Declaration::Skip { .. })) {
+            self.catalog.with_journal(Journal::present_signs).await?
+        } else {
+            self.catalog.with_journal(Journal::signs_of_restored_store).await?
+        };
+
+        for name in self.input.names().into_iter().filter(|name| !inventory.names.contains(name)) {
+            let saved = self.input.saved(&name, RecoveryOptions::default()).supplied.saved;
+            self.facts.unknown.insert(name, saved);
+        }
+        if !self.facts.unknown.is_empty() && inventory.unreadable.is_empty() {
+            self.facts.is_replaced = moves::replacement(&self.catalog).await?.is_some();
+        }
         Ok(())
     }
 
@@ -171,116 +157,110 @@ impl<I: Input> RecoveryRun<I> {
         kind: Kind,
     ) -> Result<BTreeMap<SequenceName, Entry>, Error> {
         match self.catalog.list_entries(kind).await {
-            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(BTreeMap::new()),
+            Err(Error::Refused { .. }) if !self.facts.unlisted.is_empty() => Ok(BTreeMap::new()),
             result => result,
         }
     }
 
-    /// Gathers the evidence for each of `names`, and adds the sequences to the candidates. Only the
-    /// `selected` ones get all of the operator's options.
-    async fn examine(
+    /// Examines the sequences that were not selected, if the store may have lost writes.
+    async fn examine_others(
         &mut self,
-        names: &BTreeSet<SequenceName>,
-        selected: &BTreeSet<SequenceName>,
-        inventory: &Inventory,
-        tables: Tables,
+        others: &Names,
+        scope: &Scope,
+        servers: Servers,
     ) -> Result<(), Error> {
-        let mut all_options = Vec::new();
-        for name in names {
-            let is_selected = selected.contains(name);
-            let options = if is_selected { self.options.clone() } else { self.shared_options() };
-            let mut options =
-                self.input.saved(name, options.instances(inventory.instances.clone()));
-            options.is_named = self.names.contains(name);
-            options.of_copies = self.copies.get(name).cloned().unwrap_or_default();
-            options.omits_data = tables == Tables::Omit;
-            // `decide` settles later whether the sequence needs the margin. Starting with the
-            // likely answer saves checking its keys twice.
-            options.is_in_doubt = self.is_declared_in_doubt(name);
-            all_options.push(options);
+        let so_far = Decision::for_each_sequence(&self.facts, scope.request);
+        let may_have_loss = so_far.has_new_loss
+            || scope.request.answers.stated == Incomplete
+            || self.facts.margins.current.is_some()
+            || so_far.sequences.iter().any(Planned::continues_table);
+        if !may_have_loss || others.is_empty() {
+            return Ok(());
         }
+        self.ask_servers(others, servers).await?;
 
-        let batch = Batch::new(&self.catalog);
-        let plans = batch
-            .run(names.iter().zip(&all_options), |catalog, (name, options)| async move {
-                Proposal::plan_row(&catalog, name, options).await
-            });
-        let plans = plans.await.all()?;
+        // Starting a sequence from a named column must not cost a scan of all other tables.
+        let is_started = |sequence: &Planned| {
+            sequence.is(|plan| plan.continues_table() && plan.evidence.has_no_history())
+                && self.input.is_data_requested(&sequence.name)
+        };
+        if !so_far.has_new_loss && so_far.sequences.iter().all(is_started) {
+            self.examine(others, scope, Tables::Omit).await?;
+            if !Decision::for_each_sequence(&self.facts, scope.request).has_new_loss {
+                return Ok(());
+            }
+        }
+        self.examine(others, scope, Tables::ScanIfNeeded).await
+    }
+
+    /// Adds the evidence for each of `names` to the facts.
+    async fn examine(&mut self, names: &Names, scope: &Scope, tables: Tables) -> Result<(), Error> {
+        let reads = Batch::new(&self.catalog)
+            .run(names, |catalog, name| read_stored(catalog, name, self.options_for(name, scope)));
+        let reads = reads.await.all()?;
 
         // The input serves one sequence at a time.
         let mut examined = Vec::new();
-        for ((name, mut options), plan) in names.iter().zip(all_options).zip(plans) {
-            // `self.margins` was listed from the store, which may have lost the start or the end of
-            // an earlier recovery. The evidence has the latest entry of all locations, so prefer
-            // that.
-            if let Ok(plan) = &plan
-                && let Some(entry) = plan.evidence.decisions().margin()
-                && (entry.is_open || self.margins.is_open(name))
-            {
-                self.margins.entries.insert(name.clone(), entry);
-            }
-            options.is_in_doubt = self.is_declared_in_doubt(name);
-
-            let proposal = match plan {
-                Ok(plan) => {
-                    Proposal::gather(&self.catalog, plan, &options, &mut self.input).await?
+        for (name, mut evidence) in names.iter().zip(reads) {
+            let selection = scope.selection_of(name);
+            if let Ok(evidence) = &evidence {
+                self.facts.margins.update(evidence);
+                if selection == Selection::Unnamed
+                    && stays_in_target(evidence)
+                    && !self.facts.margins.is_open(name)
+                {
+                    continue;
                 }
-                Err(error) => Err(error),
-            };
-            let is_selected = selected.contains(name);
-            examined.push(Candidate { name: name.clone(), options, is_selected, proposal });
-        }
-        candidate::compare_keys(&mut examined, &self.input).await;
-        candidate::revise(&mut examined, &self.input).await;
-
-        for candidate in examined {
-            // A sequence that stays in the store to which it was moved is behind that store's
-            // backup, although it has lost nothing.
-            if candidate.stays_in_target() && !self.margins.is_open(&candidate.name) {
-                continue;
             }
-            self.has_new_loss |= self.proves_new_loss(&candidate);
-            self.candidates.push(candidate);
+
+            let premises =
+                self.facts.premises(scope.request, name, selection, evidence.as_ref().ok());
+            if let Ok(stored) = evidence {
+                evidence = self.add_input(stored, premises, tables).await?;
+            }
+            self.facts.sequences.insert(name.clone(), Examined { selection, evidence });
+            examined.push((name.clone(), premises));
         }
+
+        self.compare_keys(names).await;
+        self.preview_keys(&examined).await;
         Ok(())
     }
 
-    /// Returns the options for a sequence that the operator has not named. A margin that was chosen
-    /// for another sequence can only enlarge its own, and says nothing about its keys.
-    fn shared_options(&self) -> RecoveryOptions {
-        let given = &self.options;
-        RecoveryOptions {
-            // The plan compares the margin with the sequence's own default. A small one is removed
-            // here, because any margin counts as consent to a gap, and 0 as complete evidence.
-            margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
-            is_margin_shared: true,
-            max_jump: given.max_jump,
-            all_watermarks: given.all_watermarks,
-            own_watermarks: given.own_watermarks,
-            ignore_unreadable: given.ignore_unreadable,
-            ..RecoveryOptions::default()
+    /// Returns the options with which to read the evidence for a sequence.
+    fn options_for(&self, name: &SequenceName, scope: &Scope) -> RecoveryOptions {
+        let selection = scope.selection_of(name);
+        let premises = self.facts.premises(scope.request, name, selection, None);
+        let mut options = RecoveryOptions { answers: premises.answers, ..Default::default() };
+        if selection != Selection::Unnamed {
+            options.supplied = self.options.supplied.clone();
         }
+        options.supplied.of_copies = scope.copies.get(name).cloned().unwrap_or_default();
+        options.omits_dropped_records = self.options.omits_dropped_records
+            && selection == Selection::All
+            && !premises.is_in_doubt();
+        self.input.saved(name, options.instances(scope.inventory.instances.clone()))
     }
 
-    /// Lets running servers publish the reservations that only they remember (S19).
-    async fn ask_servers(&self, names: &BTreeSet<SequenceName>) -> Result<Asked, Error> {
-        if self.server_delay().is_zero() {
-            return Ok(Asked::Nobody);
+    /// Lets running servers publish the reservations that only they remember (S19). Returns whether
+    /// any may have been asked.
+    async fn ask_servers(&self, names: &Names, servers: Servers) -> Result<Servers, Error> {
+        if servers == Servers::Ignore || self.server_delay().is_zero() {
+            return Ok(Servers::Ignore);
         }
 
         let began = Instant::now();
         let requests = Batch::new(&self.catalog)
-            .try_run(names, |catalog, name| async move { catalog.request_evidence(name).await });
+            .try_run(names, |catalog, name| async move { request_evidence(&catalog, name).await });
         match requests.await {
             // Without notices, no server follows the store.
-            Err(Error::Refused { .. }) => return Ok(Asked::Nobody),
+            Err(Error::Refused { .. }) => return Ok(Servers::Ignore),
             result => result?,
         };
 
-        // A server takes longer to check many sequences than it has taken to ask for that.
         sleep(CHECK_TIME_PER_REQUEST * began.elapsed()).await;
         self.wait_for_servers().await;
-        Ok(Asked::Servers)
+        Ok(Servers::Ask)
     }
 
     pub(super) async fn wait_for_servers(&self) {
@@ -297,4 +277,41 @@ impl<I: Input> RecoveryRun<I> {
         let is_shared = store.location().starts_with("sqlite:") || store.has_independent_store();
         self.options.wait.unwrap_or(if is_shared { Duration::ZERO } else { FOLLOWER_DELAY })
     }
+}
+
+impl Scope {
+    fn selection_of(&self, name: &SequenceName) -> Selection {
+        if self.selected.contains(name) { self.selection } else { Selection::Unnamed }
+    }
+}
+
+/// Reads the evidence that the store and the watermarks have for a sequence's own row.
+async fn read_stored(
+    catalog: Catalog,
+    name: &SequenceName,
+    options: RecoveryOptions,
+) -> Result<Evidence, Error> {
+    let plan = plan_recovery(&catalog, name, &options).await?;
+
+    // A key that has no row must not be restored as an ordinary sequence. The watermarks of other
+    // tables may yet show that the name belongs to a dropped one.
+    let is_unknown = plan.evidence.row.is_none() && plan.evidence.creation.is_none();
+    let may_be_dropped = plan.stays_dropped
+        || plan.blockers.iter().any(|blocker| matches!(blocker, Concern::ForeignWatermark(_)));
+    if is_unknown
+        && !may_be_dropped
+        && let Some((parent, _)) = Key::split(name.as_str())
+        && let Ok(parent) = SequenceName::new(parent)
+        && catalog.is_per_key(parent).await?
+    {
+        return Err(Error::IsKey { name: name.clone() });
+    }
+    Ok(plan.evidence)
+}
+
+/// Returns whether a backup comes from the store that a sequence was moved to. It is then ahead of
+/// the row, although nothing was lost.
+fn stays_in_target(evidence: &Evidence) -> bool {
+    let target = evidence.moved_to();
+    target.is_some() && evidence.supplied.saved.iter().any(|saved| saved.store_tag == target)
 }

@@ -51,7 +51,7 @@ impl<I: Input> RecoveryRun<I> {
     /// Returns the name under which this host publishes, or `None` if it has no watermarks. A host
     /// that has lost its directory must not count as covered.
     pub fn this_host(&self) -> Option<SequenceName> {
-        let plans = self.candidates.iter().flat_map(|candidate| candidate.plan());
+        let plans = self.decision.sequences.iter().flat_map(|sequence| &sequence.plan);
         let mut watermarks = plans.flat_map(|plan| &plan.evidence.applicable);
         let FoundWatermark { origin, .. } =
             watermarks.find(|found| found.origin.kind == WatermarkKind::Host)?;
@@ -82,14 +82,14 @@ impl<I: Input> RecoveryRun<I> {
 
     pub(super) async fn close_hosts(&self) -> Result<(), Error> {
         match self.catalog.close_entries(Kind::Host).await {
-            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(()),
+            Err(Error::Refused { .. }) if !self.facts.unlisted.is_empty() => Ok(()),
             result => result,
         }
     }
 
     async fn recorded_hosts(&self) -> Result<BTreeSet<String>, Error> {
         let mut hosts = BTreeSet::new();
-        for plan in self.candidates.iter().flat_map(|candidate| candidate.plan()) {
+        for plan in self.decision.sequences.iter().flat_map(|sequence| &sequence.plan) {
             let records = records::recent(&self.catalog, &plan.evidence, RECORDS_PER_DAY).await?;
             hosts.extend(records.iter().map(|record| host_of(&record.client).to_owned()));
         }

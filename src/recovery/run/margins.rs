@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::candidate::Candidate;
+use super::decision::Decision;
 use crate::catalog::{Batch, Catalog};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, refused};
+use crate::recovery::answers::IfUnfinished;
 use crate::recovery::apply::{Ending, end_stop, record_signs};
-use crate::recovery::options::IfUnfinished;
+use crate::recovery::{Evidence, Plan};
 use crate::store::StoreError;
 use crate::values::SequenceName;
 
@@ -32,13 +33,25 @@ pub(super) struct Margins {
     pub(super) needs_choice: bool,
 }
 
+/// The entry that a sequence has got, if any.
+pub(super) type Written = Option<(SequenceName, Entry)>;
+
 impl Margins {
+    /// Takes over a sequence's latest entry from all locations, because the store may have lost the
+    /// start or the end of an earlier recovery.
+    pub(super) fn update(&mut self, evidence: &Evidence) {
+        let latest = evidence.decisions().margin();
+        if let Some(entry) = latest.filter(|entry| entry.is_open || self.is_open(&evidence.name)) {
+            self.entries.insert(evidence.name.clone(), entry);
+        }
+    }
+
     pub(super) fn is_open(&self, name: &SequenceName) -> bool {
         self.entries.get(name).is_some_and(|entry| entry.is_open)
     }
 
     /// Returns the tag of the operator's recovery that last involved a sequence.
-    pub(super) fn tag(&self, name: &SequenceName) -> Option<Uuid> {
+    fn tag(&self, name: &SequenceName) -> Option<Uuid> {
         self.entries.get(name)?.recovery()
     }
 
@@ -98,21 +111,6 @@ impl Margins {
         self.entries.values().map(|entry| entry.age()).min().filter(|_| is_finished)
     }
 
-    /// Records that the recovery with `tag` has begun. Stopping the sequences reports a store that
-    /// keeps no journal.
-    pub(super) async fn begin(&mut self, catalog: &Catalog, tag: Uuid) -> Result<(), Error> {
-        let name = &Kind::Recovery.name();
-        match catalog.with_journal(|journal| journal.open(Kind::Recovery, name, tag)).await {
-            Ok(entry) => {
-                self.recovery = Some(entry);
-                self.current = Some(tag);
-            }
-            Err(Error::Refused { .. }) => {}
-            Err(error) => return Err(error),
-        }
-        Ok(())
-    }
-
     /// Records that the recovery has succeeded, unless a sequence still waits for it.
     pub(super) async fn finish(&mut self, catalog: &Catalog) -> Result<(), Error> {
         if self.entries.keys().any(|name| self.is_unfinished(name)) {
@@ -125,50 +123,76 @@ impl Margins {
         Ok(())
     }
 
-    /// Stops sequences until they have moved by the margin.
+    /// Records that a recovery has begun, and stops its sequences that are in doubt until they have
+    /// moved by the margin.
     pub(super) async fn open(
         &mut self,
         catalog: &Catalog,
-        candidates: Vec<&Candidate>,
-        tag: Uuid,
+        decision: &Decision,
     ) -> Result<(), Error> {
-        let opened = Batch::new(catalog).try_run(candidates, |catalog, candidate| async move {
-            let catalog = catalog.for_recovery();
-            let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
-            let opened = catalog.with_journal(|journal| {
-                let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
-                journal.open(Kind::Margin, &candidate.name, tag)
-            });
-            let written = accept(candidate, opened.await.map(Some))?;
+        if !decision.is_in_doubt() {
+            return Ok(());
+        }
+        let tag = match self.current.filter(|_| !decision.has_new_loss) {
+            Some(tag) => tag,
+            None => catalog.begin().await?.0.creation()?,
+        };
+        let name = &Kind::Recovery.name();
+        match catalog.with_journal(|journal| journal.open(Kind::Recovery, name, tag)).await {
+            // Stopping the sequences reports a store that keeps no journal.
+            Err(Error::Refused { .. }) => {}
+            opened => (self.recovery, self.current) = (Some(opened?), Some(tag)),
+        }
 
-            // The entry now stops the sequence, so a later run must not count the restore again.
-            if let (Some(_), Ok(plan)) = (&written, candidate.plan()) {
-                record_signs(&catalog, plan).await?;
-            }
-            Ok(written)
-        });
-        self.entries.extend(opened.await?.into_iter().flatten());
+        // An open entry makes a loss count as known, so the sequences that show one come last.
+        let in_doubt = decision.sequences.iter().filter(|it| it.premises.is_in_doubt());
+        let (with_loss, others): (Vec<_>, Vec<_>) = in_doubt.partition(|it| it.shows_loss());
+        for group in [others, with_loss] {
+            let opened = Batch::new(catalog).try_run(group, |catalog, sequence| async move {
+                let (catalog, name) = (catalog.for_recovery(), &sequence.name);
+                let plan = sequence.plan.as_ref().ok();
+                let instances = plan.map(|plan| plan.evidence.instances());
+                let opened = catalog.with_journal(|journal| {
+                    let journal = instances.as_ref().map_or(journal, |it| journal.of(it));
+                    journal.open(Kind::Margin, name, tag)
+                });
+                let written = accept(name, plan, opened.await.map(Some))?;
+
+                // The entry now stops the sequence, so a later run must not count the restore again.
+                if let (Some(_), Some(plan)) = (&written, plan) {
+                    record_signs(&catalog, plan).await?;
+                }
+                Ok(written)
+            });
+            self.entries.extend(opened.await?.into_iter().flatten());
+        }
         Ok(())
+    }
+
+    /// Records that a sequence no longer needs the margin.
+    pub(super) async fn close(&self, catalog: &Catalog, plan: &Plan) -> Result<Written, Error> {
+        let name = &plan.evidence.name;
+        // A later run can then tell the operator when a margin was last applied.
+        let has_used_margin = plan.premises.margin() > Some(0) && plan.action.is_change();
+        if !self.is_open(name) && !has_used_margin {
+            return Ok(None);
+        }
+        let ending = Ending::AfterMargin(self.tag(name).unwrap_or_default());
+        accept(name, Some(plan), end_stop(catalog, plan, ending).await)
     }
 }
 
-/// The entry that a sequence has got, if any.
-pub(super) type Written = Option<(SequenceName, Entry)>;
-
-/// Records that a sequence no longer needs the margin.
-pub(super) async fn close(
-    catalog: &Catalog,
-    candidate: &Candidate,
-    tag: Uuid,
+/// Disregards a refusal to write an entry, if the operator does without an unreadable location.
+fn accept(
+    name: &SequenceName,
+    plan: Option<&Plan>,
+    written: Result<Option<Entry>, Error>,
 ) -> Result<Written, Error> {
-    let plan = candidate.plan().map_err(Error::clone)?;
-    accept(candidate, end_stop(catalog, plan, Ending::AfterMargin(tag)).await)
-}
-
-/// Disregards a refusal to write an entry, if the operator accepts unreadable sources.
-fn accept(candidate: &Candidate, written: Result<Option<Entry>, Error>) -> Result<Written, Error> {
+    let ignores_location = |plan: &Plan| {
+        plan.premises.answers.ignore_unreadable && !plan.evidence.watermarks.failures.is_empty()
+    };
     match written {
-        Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => Ok(None),
-        written => Ok(written?.map(|entry| (candidate.name.clone(), entry))),
+        Err(Error::Refused { .. }) if plan.is_some_and(ignores_location) => Ok(None),
+        written => Ok(written?.map(|entry| (name.clone(), entry))),
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use lamport_seq::__private::recovery::{KeyValues, RecoveryRun};
-use lamport_seq::__private::{CatalogExt as _, Follower, open_per_key};
+use lamport_seq::__private::recovery::{KeyValues, RecoveryRun, plan_key_recovery};
+use lamport_seq::__private::{Follower, open_per_key};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{Store, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
@@ -61,8 +61,9 @@ impl Fleet {
             Catalog::new(&self.protected()),
             KeyValues::new(Definition::builder().strict(true).build().unwrap()),
         );
-        let recovery = catalog.plan_key_recovery("tickets", &options, none.unwrap(), |_, _| ());
-        recovery.await.unwrap().execute(|_, _| ()).await.unwrap();
+        let planned = plan_key_recovery(&catalog, "tickets", &options, none.unwrap());
+        let (mut plan, mut keys) = planned.await.unwrap();
+        keys.apply(&mut plan, &mut |_, _| ()).await.unwrap();
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::{CatalogExt as _, open_per_key};
+use lamport_seq::__private::open_per_key;
+use lamport_seq::__private::recovery::request_evidence;
 use lamport_seq::recovery::Recovery;
 use test_support::assert_contains;
 
@@ -122,7 +123,7 @@ async fn s20_a_request_for_evidence_burns_no_buffer() {
     let orders = server.sequence("orders").block_size(100).await.unwrap();
     let before = orders.next_id().await.unwrap();
 
-    Catalog::new(&cluster.connect()).request_evidence("orders").await.unwrap();
+    request_evidence(&Catalog::new(&cluster.connect()), "orders").await.unwrap();
     sleep(10 * SECOND).await;
     assert_eq!(orders.next_id().await.unwrap(), before + 1);
 }

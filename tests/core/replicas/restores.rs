@@ -1,6 +1,7 @@
 //! What does and what does not stop every sequence (S39).
 
-use lamport_seq::__private::{CatalogExt as _, open_sequence};
+use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::recovery::request_evidence;
 use lamport_seq::{Advance, StopCause};
 use test_support::{assert_contains, assert_matches, stop_cause};
 use tokio::time::timeout;
@@ -311,7 +312,7 @@ async fn s39_a_server_carries_no_stop_into_the_next_keyspace() {
 
     cluster.recreate_tables(|| SECOND).await;
     cluster.initialize().await;
-    Catalog::new(&cluster.connect()).request_evidence("pins").await.unwrap();
+    request_evidence(&Catalog::new(&cluster.connect()), "pins").await.unwrap();
     sleep(MINUTE).await;
     assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
 }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use lamport_seq::__private::{CatalogExt as _, open_per_key};
+use lamport_seq::__private::open_per_key;
+use lamport_seq::__private::recovery::read_inventory;
 use lamport_seq::{Catalog, Definition, StoreHandle};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -42,7 +43,7 @@ pub async fn check_store(store: &StoreHandle) {
     listed.sort_unstable();
     keys.sort_unstable();
     assert_eq!(listed, keys);
-    assert_eq!(catalog.inventory().await.unwrap().names.len(), names.len());
+    assert_eq!(read_inventory(&catalog).await.unwrap().names.len(), names.len());
 
     // An earlier release that loses the race for a key's name leaves its creation record behind.
     let key = format!("tickets:{}", keys[0]).parse().unwrap();

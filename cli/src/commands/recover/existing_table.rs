@@ -22,7 +22,7 @@ pub(super) fn text(plan: &Plan, target: Target, args: &Args) -> String {
     let mut lines = vec![format!("{}: {verdict}", visible_name(plan.evidence.name.as_str()))];
     let mut add = |label: &str, text: String| lines.push(line(label, &text));
 
-    if let Some(keys) = &plan.keys {
+    if let Some(keys) = &plan.evidence.keys {
         add("keys", keys.to_string());
         key_report::examples(keys).for_each(|example| add("", example));
     } else {

@@ -83,7 +83,7 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     // recovery.
     let can_be_altered = plan.evidence.row.is_some_and(|row| !row.retired)
         || matches!(plan.action, Action::Restore | Action::Revive);
-    let may_be_new = plan.evidence.row.is_none() && plan.evidence.creation.is_none();
+    let may_be_new = plan.evidence.has_no_history();
 
     match concern {
         // As a warning, this concern only says that the sequence stays in the new store.
@@ -104,7 +104,7 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
             "if the sequence is new and its table has never had rows, use `lseq create` instead"
                 .to_owned(),
         ),
-        Concern::SmallMargin(_) if may_be_new && !plan.shows_lost_writes() => Some(
+        Concern::SmallMargin(_) if may_be_new => Some(
             "if the sequence is new and the table's old writers have stopped, pass --complete to \
              continue without a gap"
                 .to_owned(),
@@ -194,7 +194,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
         add("definition", format!("{} per-key", target.definition));
     }
 
-    let Some(keys) = &plan.keys else { return };
+    let Some(keys) = &plan.evidence.keys else { return };
     add("keys", keys.to_string());
     for example in key_report::examples(keys) {
         // Without a label, the line continues the `keys` entry.
@@ -245,7 +245,7 @@ pub(super) fn object(
         return object;
     }
 
-    let keys = plan.keys.as_ref().map(|keys| {
+    let keys = plan.evidence.keys.as_ref().map(|keys| {
         definition::merge([key_report::object(keys), json!({ "unchecked": keys.unchecked })])
     });
     // In a per-key sequence, only the keys have IDs. The sequence's own row and its watermarks hold

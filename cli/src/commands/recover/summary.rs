@@ -65,6 +65,9 @@ impl Run<'_> {
             let message = format!("{failures} of {total} sequences cannot be {verb}");
             return Err(Failure::new(exit, message).hint(self.retry_hint()).into());
         }
+        if recovery.leaves_others_unproven() {
+            return Err(self.ask_about_others().into());
+        }
         if args.publish {
             self.advise_after_publishing();
         }
@@ -98,6 +101,20 @@ impl Run<'_> {
             return Ok(());
         };
         Err(Failure::refused(message).hint(format!("no sequence was advanced; {QUESTION}")))
+    }
+
+    /// Ends a run for stopped sequences that has also examined sequences in service.
+    fn ask_about_others(&self) -> Failure {
+        let message = "the other sequences show no lost writes, but a restore can erase all evidence of itself";
+        let if_intact = if self.args.execute {
+            "the stopped sequences are recovered, and nothing more is needed"
+        } else {
+            "name the stopped sequences, to recover only those"
+        };
+        Failure::refused(message).hint(format!(
+            "no other sequence was advanced. If the store has not been restored, {if_intact}; \
+             otherwise pass --incomplete, which moves every sequence by the margin"
+        ))
     }
 
     fn advise_after_publishing(&self) {

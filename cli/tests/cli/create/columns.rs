@@ -9,7 +9,7 @@ use test_support::mock_cql::{Cluster, MockNode, SAFE, collection};
 use test_support::{assert_contains, example};
 use tokio::runtime::Runtime;
 
-use crate::env::{TestEnv, assert_distinct, finish, ids};
+use crate::env::{TestEnv, assert_distinct, finish, ids, words};
 use crate::live::{Live, plain, url};
 use crate::serve::Served;
 
@@ -43,10 +43,6 @@ impl Shop {
         plain(&[format!("INSERT INTO {table} (id, n, tenant) VALUES ({id}, {n}, 'acme')")])
             .unwrap();
     }
-}
-
-fn words(command: &str) -> Vec<&str> {
-    command.split(' ').collect()
 }
 
 #[test]

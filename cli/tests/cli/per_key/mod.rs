@@ -6,7 +6,7 @@ mod import;
 mod live;
 mod recover;
 
-use crate::env::TestEnv;
+use crate::env::{TestEnv, words};
 
 /// Returns a store whose sequence `tickets` has key `acme` at 5 and key `globex` at 2.
 fn tickets() -> TestEnv {
@@ -17,10 +17,6 @@ fn tickets() -> TestEnv {
 }
 
 const KEYS: &str = "lseq_key,value\nacme,5\nglobex,2\n";
-
-fn words(command: &str) -> Vec<&str> {
-    command.split(' ').collect()
-}
 
 fn ok(env: &TestEnv, command: &str) -> String {
     env.ok(&words(command))

@@ -1,11 +1,7 @@
 //! No command trusts a row that its evidence contradicts, and `recover` ignores no option.
 
 use super::{rolled_back, sql};
-use crate::env::TestEnv;
-
-fn words(command: &str) -> Vec<&str> {
-    command.split(' ').collect()
-}
+use crate::env::{TestEnv, words};
 
 #[test]
 fn commands_report_a_rolled_back_sequence() {

@@ -19,6 +19,7 @@ mod repair;
 mod scope;
 #[cfg(all(unix, feature = "serve"))]
 mod servers;
+mod stopped;
 pub(crate) mod unfinished;
 
 use insta::assert_snapshot;

@@ -4,13 +4,9 @@ use rustix::process::Signal;
 use test_support::{Fault, assert_contains};
 
 use super::nodes::{all_nodes, restart, signal_nodes};
-use crate::env::TestEnv;
+use crate::env::{TestEnv, words};
 use crate::live::{Live, plain};
 use crate::undamaged::{UNDAMAGED, assert_undamaged_continues};
-
-fn words(command: &str) -> Vec<&str> {
-    command.split(' ').collect()
-}
 
 /// Returns a store that neither skips ahead after a crash nor refuses keys.
 fn unprotected() -> Live {

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use lamport_seq::__private::CatalogExt as _;
-use lamport_seq::__private::recovery::KeyValues;
+use lamport_seq::__private::recovery::{KeyValues, plan_key_recovery};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::{Error, Key};
 use tokio::time::sleep;
@@ -104,13 +103,13 @@ async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> 
         values.add(key, *id)?;
     }
 
-    let mut recovery =
-        catalog.plan_key_recovery(super::SEQUENCE, &options, values, |_, _| ()).await?;
+    let (mut plan, mut keys) =
+        plan_key_recovery(&catalog, super::SEQUENCE, &options, values).await?;
     match command {
-        Command::Publish => recovery.publish(&mut |_, _| ()).await,
+        Command::Publish => keys.publish(&mut plan, &mut |_, _| ()).await,
         Command::Execute(_) => {
             scenario.monitor.recovery_started();
-            recovery.execute(|_, _| ()).await.map(drop)
+            keys.apply(&mut plan, &mut |_, _| ()).await
         }
     }
 }

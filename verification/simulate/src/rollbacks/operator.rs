@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lamport_seq::__private::CatalogExt as _;
+use lamport_seq::__private::recovery::{apply_plan, plan_recovery};
 use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::{Catalog, Error};
 
@@ -54,8 +54,8 @@ fn roll_back(scenario: &Scenario) {
 async fn recover(scenario: &Scenario, host: Option<&Location>) -> Result<(), Error> {
     let catalog = catalog(scenario, host);
     let options = RecoveryOptions::default().margin(1);
-    let plan = catalog.plan_recovery(scenario.name.clone(), &options).await?;
-    catalog.recover(&plan).await
+    let plan = plan_recovery(&catalog, scenario.name.clone(), &options).await?;
+    apply_plan(&catalog, &plan).await
 }
 
 /// Checks that each host can issue an ID after recovering the sequence.
