@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 195] = [
+const MUTATIONS: [(&str, CaughtBy); 198] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("ceiling-advance-before-sync", CaughtBy::RuleTests),
@@ -222,6 +222,9 @@ const MUTATIONS: [(&str, CaughtBy); 195] = [
     ("ring-unrecorded", CaughtBy::RuleTests),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
+    ("signs-ignored", CaughtBy::RuleTests),
+    ("signs-read-after-recovery", CaughtBy::RuleTests),
+    ("signs-silent-node-trusted", CaughtBy::RuleTests),
     ("stop-carried-to-new-keyspace", CaughtBy::RuleTests),
     ("stop-for-rejected-request", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::__private::store::{
     Ceiling, Ceilings, Level, Nodes, Partition, ProtectionNote, ReplicaRead, Replicas, Reply, Ring,
+    SignSource, Truncation,
 };
 use lamport_seq::store::{
     Change, DurableWatermark, LeaseChange, LeaseRow, Listed, Notices, Row, Store, StoreError,
@@ -120,6 +121,8 @@ pub(super) struct State {
     /// If unset, new clients keep all evidence in the first section of their host.
     pub(super) reports_host_ids: bool,
     pub(super) schema: Schema,
+    /// Each node's latest truncation, if the cluster shows the signs of a restore.
+    pub(super) truncations: Option<Vec<Truncation>>,
     /// While the watermarks are being truncated, the writes that will survive that.
     pub(super) survivors: Option<Tables>,
     pub(super) round_trip: Duration,
@@ -276,6 +279,7 @@ impl Cluster {
             derived_id: None,
             reports_host_ids: true,
             schema: Schema::Complete,
+            truncations: None,
             survivors: None,
             round_trip: Duration::from_millis(5),
             reads_from_all: 0,
@@ -437,6 +441,10 @@ impl Interceptor for Cluster {
 
     fn ceilings(&self) -> Option<&dyn Ceilings> {
         Some(self)
+    }
+
+    fn signs(&self) -> Option<&dyn SignSource> {
+        self.state().truncations.is_some().then_some(self)
     }
 
     fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {

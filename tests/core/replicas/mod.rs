@@ -12,6 +12,7 @@ mod placement;
 mod recoveries;
 mod restores;
 mod ring;
+mod signs;
 mod simulation;
 
 use std::sync::Arc;

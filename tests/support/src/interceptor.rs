@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::__private::store::{
-    Ceilings, ClusterBackend, Nodes, ProtectionNote, Replicas, WaitingList,
+    Ceilings, ClusterBackend, Nodes, ProtectionNote, Replicas, SignSource, WaitingList,
 };
 use lamport_seq::store::{
     Change, Cluster, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store,
@@ -33,6 +33,10 @@ impl<I: Interceptor> ClusterBackend for Intercepted<I> {
 
     fn replicas(&self) -> Option<&dyn Replicas> {
         self.0.replicas()
+    }
+
+    fn signs(&self) -> Option<&dyn SignSource> {
+        self.0.signs()
     }
 
     fn ceilings(&self) -> Option<&dyn Ceilings> {
@@ -125,6 +129,11 @@ macro_rules! operations {
 
             /// Intercepts [`ClusterBackend::replicas`].
             fn replicas(&self) -> Option<&dyn Replicas> {
+                None
+            }
+
+            /// Intercepts [`ClusterBackend::signs`].
+            fn signs(&self) -> Option<&dyn SignSource> {
                 None
             }
 

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::ValueEnum as _;
 
 use super::subset::{ADVICE, BASIC, Subset};
-use crate::cluster::{self, BackendOptions, CONTACT_POINTS, ClusterSpec, Guard, Version};
+use crate::cluster::{
+    self, BackendKind, BackendOptions, CONTACT_POINTS, ClusterSpec, Guard, Version,
+};
 use crate::soak::Soak;
 use crate::test::XTASK;
 use crate::{cargo, interrupt, paths, step};
@@ -13,8 +15,9 @@ use crate::{cargo, interrupt, paths, step};
 #[derive(clap::Args)]
 #[command(after_help = "\
 For each version, three nodes with default durability settings run the conformance suite and tests
-of the CLI, leases, per-key sequences and `lseq doctor`. Three nodes with the recommended settings
-then run `lseq doctor` again, and a soak with crashes and pauses. 6.0 also runs the Accord tests.")]
+of the CLI, leases, per-key sequences, `lseq doctor` and restores. Three nodes with the recommended
+settings then run `lseq doctor` again, and a soak with crashes and pauses. 6.0 also runs the Accord
+tests.")]
 pub(crate) struct Options {
     /// Versions to test [default: all]
     #[arg(value_enum, value_name = "VERSION")]
@@ -40,7 +43,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     super::test_each(versions, |version| {
         let tuned = cluster.plain.clone().with_version(version);
         let stock = ClusterSpec { stock: true, skip_schema_flush: true, ..tuned };
-        let passed = test(&mut cluster, &stock, &full)? + test(&mut cluster, &tuned, &advice)?;
+        let passed = test(&mut cluster, &stock, &full)?
+            + restores(&mut cluster, &stock)?
+            + test(&mut cluster, &tuned, &advice)?;
         Soak::brief_on(version, options.binary.clone())?.run_on(&tuned)?;
         let specific = if version == Version::V6_0 { cassandra_6(&mut cluster)? } else { 0 };
         Ok(passed + 1 + specific)
@@ -53,6 +58,16 @@ pub(crate) fn single_node(cluster: &mut Guard) -> anyhow::Result<usize> {
     Subset::full()?;
     let spec = ClusterSpec { nodes: 1, stock: true, skip_schema_flush: true, ..cluster.plain };
     test(cluster, &spec.with_version(Version::V4_1), &Subset::find(BASIC)?)
+}
+
+/// Runs the tests of the signs that a truncation and new tables leave, which differ by version.
+fn restores(cluster: &mut Guard, stock: &ClusterSpec) -> anyhow::Result<usize> {
+    // The tests access the nodes' files, which containers hide.
+    let spec = ClusterSpec { kind: BackendKind::Maven, skip_schema_flush: false, ..*stock };
+    cluster.up(&spec)?;
+    let mut command = cargo::ignored_tests("_s43_a_truncation_stops_every_client", 1);
+    command.arg("_s43_new_tables").env(CONTACT_POINTS, spec.contact_points());
+    step::run_tests(command.env(XTASK, std::env::current_exe()?))
 }
 
 /// Runs the tests that enable Accord on a node or erase its data.

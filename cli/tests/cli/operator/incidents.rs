@@ -46,6 +46,8 @@ pub(super) struct History {
     pub(super) gapless: Option<(Counter, i64)>,
     /// Whether two hosts have run an incomplete recovery of the current store at once.
     pub(super) may_repeat_margin: bool,
+    /// The IDs of the unfinished recoveries that a restore has followed.
+    pub(super) abandoned: BTreeSet<String>,
     last_number: u32,
 }
 

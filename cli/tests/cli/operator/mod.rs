@@ -12,6 +12,7 @@
 //! - Once the watermark store is registered, a client with other watermark options is refused.
 //! - A move, and a recovery of keys from complete evidence, leave no gap.
 //! - Following the advice restores service in a bounded number of steps.
+//! - A recovery that was repeated or abandoned does not hide a later restore.
 //! - Nothing stops unless data was lost.
 //! - With claims, no duplicate is excused. Whichever database loses data, clients continue without
 //!   an operator, and every drop, revival and widening holds.
@@ -88,6 +89,7 @@ enum Event {
     OldStoreRestored,
     SimultaneousMoves,
     SimultaneousRecoveries,
+    RecoveryAbandoned,
     WrongSettingsRefused,
     KeysWidened,
     NameReserved,

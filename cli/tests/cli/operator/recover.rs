@@ -8,7 +8,7 @@ use super::advice::MAX_ROUNDS;
 use super::deployment::{Host, Output};
 use super::drops::RESERVED;
 use super::migration::HEADROOM;
-use super::oracle::{Client, Counter};
+use super::oracle::{Client, Counter, sequence_of};
 use super::scenario::{KEYS, ORDINARY, Operator, TICKETS};
 use crate::recover::unfinished::offered_id;
 
@@ -16,6 +16,7 @@ use crate::recover::unfinished::offered_id;
 const MAX_UNSTORED: i64 = 40;
 const DEFAULT_MARGIN: i64 = 1_000_000_000;
 const KEY_LIST: &str = "data.csv";
+const START_OVER: &str = " --start-over";
 
 /// Whether the evidence is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,6 +110,10 @@ impl Operator {
                 command = format!("{command} --wait {}", self.wait());
             }
             let output = self.run_or_continue(run.host, &command, &mut choice)?;
+            if choice == START_OVER && output.text.contains("has the unfinished recovery") {
+                (run.answer, run.is_answered) = (Answer::Incomplete, true);
+                continue;
+            }
             let blockers = blockers(&output.stdout)?;
             if output.is_success && !is_dry {
                 self.note_recovered(run);
@@ -143,22 +148,60 @@ impl Operator {
         bail!("dead end: the advice does not make `lseq {}` succeed", self.command(run))
     }
 
-    /// Runs a recovery, and runs it again if it is refused for its `choice`. The operator finishes
-    /// each recovery before the next loss, and so always continues an unfinished one.
+    /// Runs a recovery, and runs it again if it is refused for its `choice`. The operator continues
+    /// an unfinished one unless a restore has followed it. Starting over needs another answer too,
+    /// so that is left to the caller.
     fn run_or_continue(
         &mut self,
         host: Host,
         command: &str,
         choice: &mut String,
     ) -> Result<Output> {
-        let mut attempt = || -> Result<Output> {
+        let mut is_repeated = false;
+        loop {
             let output = self.deployment.lseq(host, &format!("{command}{choice}"))?;
-            *choice = offered_id(&output.text).map_or_default(|id| format!(" --continue {id}"));
-            Ok(output)
-        };
-        let output = attempt()?;
-        let refusals = ["has the unfinished recovery", "has no unfinished recovery"];
-        if refusals.iter().any(|text| output.text.contains(text)) { attempt() } else { Ok(output) }
+            match offered_id(&output.text) {
+                Some(id) if self.history.abandoned.contains(id) => START_OVER.clone_into(choice),
+                Some(id) => *choice = format!(" --continue {id}"),
+                None if choice == START_OVER && !command.contains("--execute") => {}
+                None => choice.clear(),
+            }
+
+            let refusals = ["has the unfinished recovery", "has no unfinished recovery"];
+            let is_refused = refusals.iter().any(|text| output.text.contains(text));
+            if !is_refused || choice == START_OVER || std::mem::replace(&mut is_repeated, true) {
+                return Ok(output);
+            }
+        }
+    }
+
+    /// Restores the store, runs a recovery once or twice whatever its result, and uses a counter.
+    /// Then restores the store to just before that use, and follows the procedure.
+    pub(super) fn abandon_recovery(&mut self, counter: Counter) -> Result<()> {
+        self.restore()?;
+        let run = Run { is_answered: true, ..Run::new(self.any_host(), Answer::Incomplete) };
+        let command = format!("{} --execute --wait 0s{START_OVER}", self.command(&run));
+        self.note_execution(&run);
+        for _ in 0..self.rng.u8(1..=2) {
+            if !self.interrupt(run.host, &command, Event::RecoveryKilled)? && self.rng.u8(..4) > 0 {
+                self.deployment.lseq(run.host, &command)?;
+            }
+        }
+
+        let (snapshot, host) = (self.copy_store()?, self.any_host());
+        let used =
+            self.run_once(host, sequence_of(counter), &format!("alloc {counter} --range"))?;
+        if let Ok(range) = used {
+            self.record_range(host, counter, &range)?;
+        }
+        self.restore_online(&snapshot)?;
+
+        let question = self.deployment.lseq(run.host, "recover")?.text;
+        if let Some(id) = offered_id(&question) {
+            self.events.push(Event::RecoveryAbandoned);
+            self.history.abandoned.insert(id.to_owned());
+        }
+        self.follow_procedure()
     }
 
     /// Sometimes runs a recovery that is killed, or that a second operator runs at the same time.

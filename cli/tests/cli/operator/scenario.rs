@@ -166,6 +166,7 @@ impl Operator {
                 self.allocate_everywhere(counter)
             }
             86..90 if sequence != INVOICES => self.lose_drop(sequence),
+            90..98 if !self.deployment.has_independent_store() => self.abandon_recovery(counter),
             114..122 => self.change_protection(counter),
             122..126 if is_intact && !self.deployment.has_independent_store() => {
                 self.change_instead_of_recovering(counter)

@@ -3,13 +3,15 @@
 //! On several nodes, one is stopped after each restore that leaves a sign.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use lamport_seq::store::cql::scylla::deserialize::value::DeserializeValue;
 use test_support::{Fault, assert_contains, assert_distinct, nodetool};
+use uuid::Uuid;
 
 use super::keyspace;
-use crate::env::{ids, wait_until};
+use crate::env::{ids, wait_until, words};
 use crate::live::{Live, plain, query};
 use crate::serve::Served;
 use crate::serve::nodes::{Disks, all_nodes, node_count, node_dir, restart, stop_cleanly};
@@ -35,10 +37,7 @@ impl<'a> Snapshot<'a> {
             for entry in fs::read_dir(data).unwrap().map(Result::unwrap) {
                 let name = entry.file_name().into_string().unwrap();
                 let (table, _id) = name.split_once('-').unwrap();
-                let (from, to) =
-                    (entry.path().join("snapshots").join(&tag), snapshot.dir(node, table));
-                fs::create_dir_all(to.parent().unwrap()).unwrap();
-                assert!(Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
+                copy_files(&entry.path().join("snapshots").join(&tag), &snapshot.dir(node, table));
             }
         }
         snapshot
@@ -49,13 +48,38 @@ impl<'a> Snapshot<'a> {
     }
 
     fn import(&self, tables: &[&str]) {
-        for node in all_nodes() {
-            for table in tables {
+        let keyspace = self.live.keyspace();
+        let has_import = !release().starts_with("3.");
+        for table in tables {
+            let id: Uuid = first_value(format!(
+                "SELECT id FROM system_schema.tables \
+                 WHERE keyspace_name = '{keyspace}' AND table_name = '{table}'"
+            ));
+            for node in all_nodes() {
                 let dir = self.dir(node, table);
-                let arguments = [self.live.keyspace(), table, dir.to_str().unwrap()];
-                nodetool(&node.to_string(), ["import"].into_iter().chain(arguments));
+                if has_import {
+                    nodetool(&node.to_string(), ["import", keyspace, table, dir.to_str().unwrap()]);
+                } else {
+                    let data = format!("data/data/{keyspace}/{table}-{}", id.simple());
+                    copy_files(&dir, &node_dir(node).join(data));
+                    nodetool(&node.to_string(), ["refresh", keyspace, table]);
+                }
             }
         }
+    }
+
+    /// Creates the keyspace, and its tables with their old IDs.
+    fn create_schema(&self) {
+        let mut statements = vec![format!(
+            "CREATE KEYSPACE \"{}\" \
+             WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {}}}",
+            self.live.keyspace(),
+            node_count()
+        )];
+        for table in fs::read_dir(self.dir(1, "")).unwrap() {
+            statements.push(fs::read_to_string(table.unwrap().path().join("schema.cql")).unwrap());
+        }
+        plain(&statements).unwrap();
     }
 
     /// Truncates these tables, and then imports them.
@@ -64,6 +88,19 @@ impl<'a> Snapshot<'a> {
         plain(&tables.iter().map(truncate).collect::<Vec<_>>()).unwrap();
         self.import(tables);
     }
+}
+
+fn copy_files(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    assert!(Command::new("cp").arg("-r").arg(from.join(".")).arg(to).status().unwrap().success());
+}
+
+fn first_value<T: for<'a, 'b> DeserializeValue<'a, 'b>>(select: String) -> T {
+    query(&[select]).unwrap().into_rows_result().unwrap().first_row::<(T,)>().unwrap().0
+}
+
+fn release() -> String {
+    first_value("SELECT release_version FROM system.local".to_owned())
 }
 
 /// Returns a store whose sequence `orders` has issued the returned IDs.
@@ -148,20 +185,15 @@ fn one_node_files_s43_a_second_truncation_needs_a_second_recovery() {
 #[test]
 #[ignore = "crashes: needs a Cassandra cluster with default settings"]
 fn one_node_files_s43_new_tables_stop_new_hosts() {
-    for keeps_ids in [true, false] {
+    // Cassandra 6.0 shows nothing if the new tables have the old IDs.
+    for keeps_ids in [true, false].into_iter().skip(release().starts_with("6.").into()) {
         let (live, mut issued) = in_use();
         let snapshot = Snapshot::take(&live);
         issued.extend(alloc(&live));
 
-        let keyspace = format!("\"{}\"", live.keyspace());
-        let described = query(&[format!("DESCRIBE KEYSPACE {keyspace} WITH INTERNALS")]).unwrap();
-        let described = described.into_rows_result().unwrap();
-        let rows = described.rows::<(String, String, String, String)>().unwrap();
-        let schema: Vec<_> = rows.map(|row| row.unwrap().3).collect();
-
-        plain(&[format!("DROP KEYSPACE {keyspace}")]).unwrap();
+        plain(&[format!("DROP KEYSPACE \"{}\"", live.keyspace())]).unwrap();
         if keeps_ids {
-            plain(&schema).unwrap();
+            snapshot.create_schema();
         } else {
             // This records the signs of the new tables, which the backup's record must replace.
             live.new_env().ok(&["init", "--rf", &node_count().to_string(), "-q"]);
@@ -174,6 +206,80 @@ fn one_node_files_s43_new_tables_stop_new_hosts() {
         recover(&live);
         issued.extend(alloc(&live));
         assert_distinct(issued);
+    }
+}
+
+#[test]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
+fn one_node_files_s43_a_new_cluster_stops_new_hosts_whether_or_not_the_old_one_had_skipped() {
+    let (live, mut issued) = in_use();
+    let snapshot = Snapshot::take(&live);
+    issued.extend(alloc(&live));
+    live.new_env().ok(&["alloc", "idle"]);
+
+    // Only `orders` issues IDs after its skip.
+    restart(all_nodes().into_iter().map(stop_cleanly).collect());
+    issued.extend(alloc(&live));
+
+    let faults = all_nodes().into_iter().map(Fault::kill).collect();
+    for node in all_nodes() {
+        fs::remove_dir_all(node_dir(node).join("data")).unwrap();
+    }
+    restart(faults);
+    snapshot.create_schema();
+    snapshot.import(&TABLES);
+
+    let _fault = stop_one_of_several();
+    assert_stopped(&live);
+    recover(&live);
+    issued.extend(alloc(&live));
+    assert_distinct(issued);
+}
+
+#[test]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
+fn one_node_files_s43_a_truncation_stops_new_hosts_whatever_the_listed_columns_show() {
+    const SHAPES: [(&str, &str); 4] = [
+        ("by_partition", "id, day"),
+        ("by_clustering", "day, id"),
+        ("after_discarded_block", "id, day"),
+        ("restored_too", "id, day"),
+    ];
+    let live = keyspace();
+    let keyspace = live.keyspace();
+    let mut config = "[columns]\n".to_owned();
+    for (name, key) in SHAPES {
+        let columns = format!("day int, id bigint, PRIMARY KEY ({key})");
+        plain(&[format!("CREATE TABLE \"{keyspace}\".{name} ({columns})")]).unwrap();
+        config.extend([name, " = '\"", keyspace, "\".", name, ".id'\n"]);
+    }
+    let run = |command: &str| {
+        let host = live.new_env();
+        host.write("lseq.toml", &config);
+        host.run(&words(&format!("{command} --config lseq.toml --timeout 2m")))
+    };
+    let insert = |name: &str| -> i64 {
+        let output = run(&format!("alloc {name}"));
+        let id = output.lines().next().unwrap().parse().expect(&output);
+        plain(&[format!("INSERT INTO \"{keyspace}\".{name} (day, id) VALUES (1, {id})")]).unwrap();
+        id
+    };
+
+    let names = SHAPES.map(|(name, _)| name);
+    assert_contains!(run(&format!("create {}", names.join(" "))), "exit 0");
+    let snapshot = Snapshot::take(&live);
+    assert_contains!(run("alloc after_discarded_block --range --count 200"), "1 200");
+    let issued = names.map(insert);
+
+    snapshot.restore(&[&TABLES[..], &["restored_too"]].concat());
+    let _fault = stop_one_of_several();
+    for name in names {
+        assert_contains!(run(&format!("alloc {name}")), SIGN, "exit 1");
+    }
+
+    assert_contains!(run("recover --incomplete --execute --scan-consistency quorum"), "exit 0");
+    for (name, issued) in names.into_iter().zip(issued) {
+        assert!(insert(name) > issued, "{name}");
     }
 }
 
@@ -238,4 +344,30 @@ fn one_node_files_s25_two_skips_from_one_backup_land_apart() {
     restart(backup.cut_power());
     issued.extend(alloc(&live));
     assert_distinct(issued);
+}
+
+#[test]
+#[ignore = "crashes: needs a Cassandra cluster with default settings"]
+fn one_node_files_s25_swapped_files_skip_unless_a_host_knows_ids_beyond_the_ceiling() {
+    let (live, mut issued) = in_use();
+    let backup = Disks::copy(&all_nodes());
+    issued.extend(alloc(&live));
+    restart(backup.cut_power());
+    issued.extend(alloc(&live));
+    assert_distinct(issued);
+
+    // Only this host can know that more was lost than a skip covers.
+    let witness = live.new_env().with("LSEQ_WATERMARK_DIR", "watermarks");
+    fs::create_dir(witness.path("watermarks")).unwrap();
+    let backup = Disks::copy(&all_nodes());
+    let lost = witness.ok(&words("alloc orders --range --count 50000000 --timeout 2m"));
+    let last_lost: i64 = lost.split_whitespace().last().unwrap().parse().unwrap();
+    restart(backup.cut_power());
+
+    witness.fails(1, "lseq recover", &words("alloc orders --timeout 2m"));
+    for name in ["orders", "idle"] {
+        live.new_env().fails(1, "lseq recover", &["alloc", name, "--timeout=2m"]);
+    }
+    recover(&live);
+    assert!(alloc(&live)[0] > last_lost);
 }
