@@ -11,6 +11,7 @@ pub use crate::protocol::headroom::check_choice as check_headroom;
 pub use crate::protocol::obstacle::{
     AFTER_ONLY_A_CRASH, describe_refused_keys, has_refused_keys, ways_to_allow_keys,
 };
+pub use crate::protocol::pacing::WaitingFor;
 pub use crate::recovery::source::ScannedColumn;
 pub use crate::runtime::clock::{monotonic, since_boot};
 pub use crate::runtime::{BoxFuture, Start, TaskFailure, Tasks, boxed, concurrent, lock};
@@ -39,8 +40,8 @@ pub mod admin {
     pub use crate::catalog::moves::store_tag;
     pub use crate::catalog::per_key::unusable_keys;
     pub use crate::catalog::protection::{
-        can_lose_reservations, check_declared, check_own_watermarks, is_waiting_for_disks,
-        needs_conversion, read_protection, with_refused_keys,
+        can_lose_reservations, check_declared, check_own_watermarks, needs_conversion,
+        read_protection, waiting_for, with_refused_keys,
     };
     pub use crate::catalog::protection::{check_admission, send_test_heartbeat};
     pub use crate::catalog::read::{inspect, inspect_key, last_known};

@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::evidence::{Declaration, Journal, WatermarkKind};
 use crate::protocol::handle::{StoreHandle, StoreHandleExt as _};
 use crate::protocol::obstacle::has_refused_keys;
+use crate::protocol::pacing::WaitingFor;
 use crate::runtime::{ClientRng, OsEntropy, boxed, deadline};
 use crate::store::{Nodes, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -119,10 +120,10 @@ pub async fn with_refused_keys(
     Ok(names)
 }
 
-/// Returns whether this handle holds back the IDs of a sequence until its ceiling is on the
-/// cluster's disks.
-pub fn is_waiting_for_disks(store: &StoreHandle, name: &SequenceName) -> bool {
-    store.protection().pacing().is_some_and(|pacing| pacing.is_waiting(name))
+/// Returns why this handle holds back the IDs of an ordinary sequence, if it does so deliberately.
+pub fn waiting_for(store: &StoreHandle, name: &SequenceName) -> Option<WaitingFor> {
+    let wait = store.protection().pacing()?.wait(name)?;
+    (wait.end > Instant::now()).then_some(wait.cause)
 }
 
 /// Fails if the store's tables or its protection would keep a new client from reserving.

@@ -13,9 +13,26 @@ use crate::error::Error;
 use crate::runtime::BoxFuture;
 use crate::values::SequenceName;
 
-/// How many waits for the disks one call may add to its timeout. Other callers can take the room
-/// that the first has made.
-const MAX_WAITS: u32 = 3;
+/// How many waits one call may add to its timeout. Other callers can take the room that the first
+/// has made, and a replica can die twice.
+pub(crate) const MAX_WAITS: u32 = 3;
+
+/// Why a protection holds back the IDs of a sequence although the store is available.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitingFor {
+    /// A new ceiling must reach the cluster's disks, as in a skip.
+    Disks,
+    /// The cluster must regard a silent replica as down.
+    Replica,
+}
+
+/// A deliberate wait, which does not count toward a caller's timeout.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Wait {
+    pub(crate) cause: WaitingFor,
+    /// When it has ended, or else when it should have.
+    pub(crate) end: Instant,
+}
 
 /// A reservation that was not sent, because it would have moved the row beyond its ceiling.
 #[derive(Clone, Copy, Debug)]
@@ -48,12 +65,9 @@ pub(crate) trait Pacing: Send + Sync {
     /// Returns when a reservation of this sequence last began to wait for the disks.
     fn last_wait(&self, name: &SequenceName) -> Option<Instant>;
 
-    /// Returns until when the reservations of this sequence wait, or have waited, for the cluster to
-    /// regard a silent replica as down (S42).
-    fn replica_wait(&self, name: &SequenceName) -> Option<Instant>;
-
-    /// Returns whether the IDs of a sequence are held back for the disks, and not for an outage.
-    fn is_waiting(&self, name: &SequenceName) -> bool;
+    /// Returns the wait of this sequence that ends last, which may be over already. Returns `None`
+    /// during an outage. Every timeout that allows for a wait relies on this function.
+    fn wait(&self, name: &SequenceName) -> Option<Wait>;
 
     /// Returns whether the latest read of the ceiling has shown room for `need`. Sends no request.
     fn had_room(&self, protocol: &Protocol, need: Need) -> bool;

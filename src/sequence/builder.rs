@@ -202,8 +202,9 @@ impl SequenceBuilder {
     /// buffered ID wait only half a second.
     ///
     /// In a store that skips ahead after a crash, the time that a call waits for the cluster's disks
-    /// does not count. Such a wait takes about 17 seconds with Cassandra's default settings, and a
-    /// call gets time for at most three.
+    /// does not count. Nor does the time until the cluster regards a dead replica as down. Such a
+    /// wait takes about 20 seconds with Cassandra's default settings, and a call gets time for at
+    /// most three.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self

@@ -60,7 +60,7 @@ impl Generator {
 
             match timeout_at(deadline + GRACE, outcome).await {
                 Ok(Ok(Ok(outcome))) => return Ok(outcome),
-                Ok(Ok(Err(error))) if error.is_transient() && timeout.await_replica() => {
+                Ok(Ok(Err(error))) if error.is_transient() && timeout.extend() => {
                     timeout.tolerate(error)?;
                 }
                 Ok(Ok(Err(error))) => return Err(self.classify(timeout.worst(error))),

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::in_flight::Outcome;
 use crate::error::Error;
 use crate::protocol::Protocol;
+use crate::protocol::pacing::MAX_WAITS;
 
 /// One call's deadline, and the failure to report if it passes.
 #[derive(Debug)]
@@ -18,10 +19,8 @@ pub(crate) struct Timeout<'a> {
     pub(crate) deadline: Instant,
     /// The time that the call may take, apart from the waits of the protection.
     allowed: Duration,
-    /// Whether the deadline includes a wait for the disk.
-    is_extended: bool,
-    /// Whether it includes a wait for a silent replica.
-    has_awaited_replica: bool,
+    /// How many of those waits the deadline includes.
+    waits: u32,
     /// Why the last reservation failed, unless an earlier one had an unknown outcome.
     last: Option<Error>,
 }
@@ -32,15 +31,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 impl<'a> Timeout<'a> {
     pub(crate) fn new(protocol: &'a Protocol, began: Instant, timeout: Duration) -> Self {
         let allowed = protocol.handle.limit_timeout(timeout);
-        Self {
-            protocol,
-            began,
-            deadline: began + allowed,
-            allowed,
-            is_extended: false,
-            has_awaited_replica: false,
-            last: None,
-        }
+        Self { protocol, began, deadline: began + allowed, allowed, waits: 0, last: None }
     }
 
     /// Waits until the reservation ends or expires, or until this caller's deadline, whichever
@@ -78,29 +69,22 @@ impl<'a> Timeout<'a> {
         Ok(())
     }
 
-    /// S33: adds a wait for the disk to the timeout, once, if one has delayed this call.
-    fn extend(&mut self) {
-        let wait = self.protocol.protection().max_wait();
-        let was_delayed = self.protocol.last_wait().is_some_and(|at| at + wait > self.began);
-        if was_delayed && !self.is_extended && self.protocol.current_outage().is_none() {
-            self.deadline += wait;
-            self.is_extended = true;
-        }
-    }
-
-    /// S42: starts the timeout again at the end of a wait for a silent replica, once. Returns whether
-    /// that has given the call more time.
-    pub(crate) fn await_replica(&mut self) -> bool {
+    /// If the deadline has passed, starts the timeout again at the end of a deliberate wait (S25,
+    /// S33, S42). Returns whether that has given the call more time.
+    pub(crate) fn extend(&mut self) -> bool {
         let protocol = self.protocol;
-        if self.has_awaited_replica || protocol.parent.is_some() {
+        let now = Instant::now();
+        // Keys take no part in those waits.
+        if now < self.deadline || self.waits == MAX_WAITS || protocol.parent.is_some() {
             return false;
         }
 
-        let end = protocol.protection().pacing().and_then(|it| it.replica_wait(protocol.name()));
-        let extended = end.map(|end| end + self.allowed).filter(|at| *at > self.deadline);
-        self.has_awaited_replica = extended.is_some_and(|at| at > Instant::now());
-        self.deadline = extended.unwrap_or(self.deadline);
-        self.has_awaited_replica
+        let wait = protocol.protection().pacing().and_then(|it| it.wait(protocol.name()));
+        let extended = wait.map(|wait| wait.end + self.allowed).filter(|end| *end > now);
+        let Some(extended) = extended else { return false };
+        self.deadline = extended;
+        self.waits += 1;
+        true
     }
 
     /// Returns `error`, unless an earlier reservation of this call had an unknown outcome (S3).
@@ -110,10 +94,7 @@ impl<'a> Timeout<'a> {
 
     /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self) -> Result<(), Error> {
-        if Instant::now() >= self.deadline && !self.await_replica() {
-            self.extend();
-        }
-        if Instant::now() < self.deadline {
+        if Instant::now() < self.deadline || self.extend() {
             return Ok(());
         }
 

@@ -6,7 +6,6 @@ use super::SkipAhead;
 use super::gate::ask;
 use crate::evidence::Entry;
 use crate::protocol::checks::Loss;
-use crate::protocol::pacing::Pacing as _;
 use crate::protocol::protection::{Cause, CrashRecovery, Step};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::BoxFuture;

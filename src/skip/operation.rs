@@ -75,7 +75,7 @@ pub(super) async fn enter(
         }
 
         // A skip waits for the disks, so it gets time of its own.
-        let skip_time = if skip_began.is_some() { 2 * guard.max_wait() } else { Duration::ZERO };
+        let skip_time = if skip_began.is_some() { guard.max_skip_wait() } else { Duration::ZERO };
         let limit = timeout + skip_time;
         if !error.is_transient() || began.elapsed() >= limit {
             return Err(Error::from_read_error(store.location_arc().clone(), limit, error));

@@ -9,7 +9,7 @@ use super::gate::{ask, retry_later};
 use super::renewal::Renewal;
 use crate::crashes::POLL_TIMEOUT;
 use crate::protocol::headroom::Need;
-use crate::protocol::pacing::{Additions, Pacing};
+use crate::protocol::pacing::{Additions, Pacing, Wait, WaitingFor};
 use crate::protocol::protection::Step;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::{BoxFuture, halfway_to};
@@ -29,20 +29,14 @@ impl Pacing for SkipAhead {
         self.guard.last_wait(name)
     }
 
-    fn replica_wait(&self, name: &SequenceName) -> Option<Instant> {
-        // With any other obstacle, the cluster's verdict on a silent node would not help.
-        self.guard.admit(Some(name)).ok()??;
-        let survey = self.guard.survey(name).ok()?;
-        self.guard.with_waits(|waits| waits.end(&survey.suspects))
-    }
-
-    fn is_waiting(&self, name: &SequenceName) -> bool {
-        // Without a view of the nodes, the cause of a delay is an outage.
-        let Some(losses) = self.guard.losses() else { return false };
-
-        let awaits_skip = losses.are_due && !self.guard.is_released(name);
-        let longest_wait = self.sync_time() + POLL_TIMEOUT;
-        awaits_skip || self.last_wait(name).is_some_and(|began| began.elapsed() < longest_wait)
+    fn wait(&self, name: &SequenceName) -> Option<Wait> {
+        let disks = match self.guard.admit(Some(name)) {
+            Ok(_) => self.last_wait(name).map(|began| began + self.max_wait()),
+            Err(_) => self.guard.skip_wait(name),
+        };
+        let disks = disks.map(|end| Wait { cause: WaitingFor::Disks, end });
+        let replica = self.replica_wait(name).map(|end| Wait { cause: WaitingFor::Replica, end });
+        disks.into_iter().chain(replica).max_by_key(|wait| wait.end)
     }
 
     fn had_room(&self, protocol: &Protocol, need: Need) -> bool {
@@ -108,6 +102,15 @@ impl Pacing for SkipAhead {
 }
 
 impl SkipAhead {
+    /// Returns until when the reservations of this sequence wait, or have waited, for the cluster to
+    /// regard a silent replica as down (S42).
+    pub(super) fn replica_wait(&self, name: &SequenceName) -> Option<Instant> {
+        // With any other obstacle, the cluster's verdict on a silent node would not help.
+        self.guard.admit(Some(name)).ok()??;
+        let survey = self.guard.survey(name).ok()?;
+        self.guard.with_waits(|waits| waits.end(&survey.suspects))
+    }
+
     /// Returns a renewal if the ceiling that the latest attempt has read needs one.
     fn due_renewal(&self, protocol: &Protocol, need: Need) -> Option<Renewal<'_>> {
         let row = row_with_ceiling(protocol)?;

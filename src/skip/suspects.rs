@@ -5,9 +5,10 @@
 //! timeouts for that wait.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use super::gate::ask;
@@ -22,13 +23,24 @@ use crate::values::LamportTimestamp;
 /// How long Cassandra normally takes to regard a dead node as down.
 const USUAL_DETECTION: Duration = Duration::from_secs(20);
 
+/// Reads that take longer than this are probably waiting for a replica that the cluster regards as
+/// up. It is shorter than the default timeouts of the server's clients.
+const SLOW_HEARING: Duration = Duration::from_millis(500);
+
 /// The wait until the cluster regards a silent node as down.
 #[derive(Debug)]
 struct Wait {
     /// When it has ended, or else when callers give up.
     end: Instant,
     has_ended: bool,
+    /// Whether a read has failed during it.
     is_logged: bool,
+}
+
+impl Wait {
+    fn new() -> Self {
+        Self { end: Instant::now() + MAX_DETECTION, has_ended: false, is_logged: false }
+    }
 }
 
 /// The wait for each silent node.
@@ -40,8 +52,18 @@ impl Waits {
     pub(super) fn observe(&mut self, nodes: &Nodes) {
         self.0.retain(|id, _| nodes.is_silent(*id));
         for id in nodes.silent_ids() {
-            let end = Instant::now() + MAX_DETECTION;
-            self.0.entry(id).or_insert(Wait { end, has_ended: false, is_logged: false });
+            self.0.entry(id).or_insert_with(Wait::new);
+        }
+    }
+
+    /// Begins new waits for these `nodes`, because reads that were `sent` after the earlier ones have
+    /// stalled. A node can start and die again without responding to a poll. A wait that has ended in
+    /// failure is not repeated, because that is an outage.
+    fn begin_again(&mut self, nodes: &BTreeSet<Uuid>, sent: Instant) {
+        for (_, wait) in self.0.iter_mut().filter(|(id, _)| nodes.contains(id)) {
+            if wait.end <= sent && (wait.has_ended || !wait.is_logged) {
+                *wait = Wait::new();
+            }
         }
     }
 
@@ -97,7 +119,7 @@ impl Guard {
             }
 
             let deadline = retry.deadline.min(Instant::now() + POLL_TIMEOUT);
-            let error = match send_hearings(protocol, &survey, deadline).await {
+            let error = match self.await_hearings(protocol, &survey, deadline).await {
                 Ok(timestamps) => {
                     self.with_waits(|waits| waits.finish(&survey.suspects));
                     // An earlier read may lack a watermark that only one replica had.
@@ -110,6 +132,23 @@ impl Guard {
             retry.read_failed(error, &protocol.state)?;
             retry.wait(&protocol.rng, &protocol.state).await?;
         }
+    }
+
+    /// Sends the reads of `survey`, and begins a wait as soon as they stall. Callers with a short
+    /// timeout could not wait for them to fail.
+    async fn await_hearings(
+        &self,
+        protocol: &Protocol,
+        survey: &Survey,
+        deadline: Instant,
+    ) -> Result<Vec<LamportTimestamp>, StoreError> {
+        let sent = Instant::now();
+        let mut hearings = pin!(send_hearings(protocol, survey, deadline));
+        if let Ok(result) = timeout(SLOW_HEARING, &mut hearings).await {
+            return result;
+        }
+        self.with_waits(|waits| waits.begin_again(&survey.suspects, sent));
+        hearings.await
     }
 
     /// Logs a wait once, and returns an error that names the awaited nodes. A failure counts as an

@@ -160,7 +160,7 @@ def test_fails_at_the_timeout_and_names_every_server(store: Store, clock: Clock)
     start = clock.now
     with pytest.raises(Unavailable) as caught:
         Client([server.url for server in servers]).sequence("orders").next_id()
-    assert clock.now == start + 2
+    assert clock.now == start + 2 * len(servers)
     assert all(f"{server.url}: " in str(caught.value) for server in servers)
 
 

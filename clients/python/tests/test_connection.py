@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 
 from lamport_seq import Client, Stopped, Unavailable
-from lamport_seq._deadline import Deadline, DiskWaits
+from lamport_seq._deadline import Deadline, ServerWaits
 from servers import NONCE, PATIENT, Peer, Scripted, batch, http, sends, wait_until
 
 
@@ -89,7 +89,7 @@ def test_connections_are_bounded_and_the_surplus_closes() -> None:
         calls = [pool.submit(orders.next_id) for _ in range(100)]
         wait_until(lambda: len(server.requests) >= 64)
         with pytest.raises(Unavailable, match="behind 64 other requests"):
-            orders._fetch(1, None, Deadline(0, DiskWaits()))
+            orders._fetch(1, None, Deadline(0, ServerWaits()))
         resume.set()
         assert len({call.result() for call in calls}) == 100
         wait_until(lambda: 0 < len(server.connections) <= 8)

@@ -6,7 +6,7 @@ import pytest
 
 from conftest import Clock
 from lamport_seq import Client, Unavailable
-from lamport_seq._deadline import Deadline, DiskWaits
+from lamport_seq._deadline import Deadline, ServerWaits
 from servers import PATIENT, Peer, Scripted, http, sends, state
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
@@ -42,7 +42,7 @@ def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
         orders = Client(server.url, timeout=PATIENT).sequence("orders", buffered=True)
         with pytest.raises(Unavailable):
             orders.next_id()
-    buffer, expired = orders._attach(), Deadline(0, DiskWaits())
+    buffer, expired = orders._attach(), Deadline(0, ServerWaits())
     with pytest.raises(Unavailable, match="recently reported: the watermark store is down"):
         buffer.wait(expired)
     with buffer._requesting, pytest.raises(Unavailable, match=r"a refill; .* store is down"):

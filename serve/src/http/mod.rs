@@ -5,7 +5,6 @@
 
 mod auth;
 mod diagnostics;
-mod disk_wait;
 mod ids;
 mod listing;
 mod metrics;
@@ -17,6 +16,7 @@ mod request;
 mod response;
 mod route;
 mod status;
+mod waits;
 
 use std::convert::Infallible;
 use std::io;
@@ -135,14 +135,14 @@ impl Http {
         match route {
             Route::Ids(name) => {
                 auth::check_origin(credentials, request.headers())?;
-                let timeout = disk_wait::client_timeout(request.headers())?;
+                let timeout = waits::client_timeout(request.headers())?;
                 let requested = request::IdRequest::parse(request).await?;
 
-                // If the allocation is still waiting for the cluster's disks when the client is
-                // about to time out, respond with that reason.
+                // If the allocation is still held back deliberately when the client is about to
+                // time out, respond with the reason.
                 let allocation = pin!(ids::allocate(ids, &name, &requested, &context.budget));
-                let is_waiting = || ids.is_waiting_for_disks(&name);
-                context.timed(disk_wait::explain(&name, allocation, timeout, is_waiting)).await
+                let waiting_for = || ids.waiting_for(&name);
+                context.timed(waits::explain(&name, allocation, timeout, waiting_for)).await
             }
             Route::Sequence(name) => {
                 let key = request::key(request.uri().query().unwrap_or_default())?;

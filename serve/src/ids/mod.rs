@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::history::Recorder;
-use lamport_seq::__private::{StoreHandleExt as _, Tasks, admin, boxed, tasks_of};
+use lamport_seq::__private::{StoreHandleExt as _, Tasks, WaitingFor, admin, boxed, tasks_of};
 use lamport_seq::store::StoreError;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
@@ -243,9 +243,14 @@ impl Ids {
         Ok(sequence.next_range(count).await?)
     }
 
-    /// Returns whether the IDs of an ordinary sequence are held back until a write is on disk.
-    pub(crate) fn is_waiting_for_disks(&self, name: &str) -> bool {
-        SequenceName::new(name).is_ok_and(|name| admin::is_waiting_for_disks(&self.store, &name))
+    /// Returns why the IDs of an ordinary sequence are held back, if that is deliberate.
+    pub(crate) fn waiting_for(&self, name: &str) -> Option<WaitingFor> {
+        // Keys take no part in those waits, and ending a key's request would leave a gap.
+        let parent = self.split(name).map_or(name, |(prefix, _)| prefix);
+        if self.per_key.get(parent).is_some() {
+            return None;
+        }
+        admin::waiting_for(&self.store, &SequenceName::new(name).ok()?)
     }
 
     /// Returns the maximum number of IDs per request.

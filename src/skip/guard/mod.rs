@@ -118,12 +118,13 @@ impl Guard {
         if !self.skips() {
             return Ok(None);
         }
-        let state = lock(&self.state);
+        let mut state = lock(&self.state);
         let era = state.era_of(name);
         self.demand_view(&state, era.row)?;
 
         if !state.is_released(name) {
             let error = state.lack_of_release();
+            state.held_back_since.get_or_insert_with(Instant::now);
             drop(state);
             if let Some(name) = name {
                 self.want(name);
@@ -131,6 +132,16 @@ impl Guard {
             return Err(error);
         }
         Ok(Some(era))
+    }
+
+    /// Returns until when callers wait for the skip of this sequence, if nothing else keeps it from
+    /// being admitted. A skip that takes longer is an outage.
+    pub(super) fn skip_wait(&self, name: &SequenceName) -> Option<Instant> {
+        let limit = self.max_skip_wait();
+        let state = lock(&self.state);
+        self.check_view(&state, state.era_of(Some(name)).row).ok()?;
+        state.progress.skips()?;
+        Some(state.held_back_since? + limit)
     }
 
     /// Tells the worker that a caller waits for this sequence.
@@ -238,6 +249,11 @@ impl Guard {
         let may_wait =
             self.skips() && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
+    }
+
+    /// Likewise for a skip, which waits for the disks after its own reads and writes (S25).
+    pub(super) fn max_skip_wait(&self) -> Duration {
+        2 * self.max_wait()
     }
 
     /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.

@@ -57,6 +57,8 @@ pub(super) struct State {
     pub(super) ceilings: BTreeMap<SequenceName, KnownCeiling>,
     /// When each sequence last began to wait for the disk.
     pub(super) waits: BTreeMap<SequenceName, Instant>,
+    /// When a caller first had to wait for a release since the latest possible loss.
+    pub(super) held_back_since: Option<Instant>,
     /// The waits until the cluster regards silent nodes as down (S42).
     pub(super) replica_waits: Waits,
     /// Whether the journal may lack a start time or the ring, and the worker is dealing with that.
@@ -84,6 +86,7 @@ impl State {
     pub(super) fn add_loss(&mut self, finding: &Finding, time: i64) {
         self.loss_time = self.loss_time.max(time);
         self.era += 1;
+        self.held_back_since = None;
 
         let ring = self.restarts.ring.as_ref();
         self.progress.lose(finding, |name| ring.map(|ring| ring.token_of(name)));

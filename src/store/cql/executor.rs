@@ -361,8 +361,8 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
              as up; retry later"
         }
         _ => {
-            "the replicas that respond lack writes that another may have; retry when all nodes are \
-             up. If a node will not return, replace it as in docs/guides/operations.md"
+            "a replica that has not responded may have writes that the others lack; retry when all \
+             nodes are up. If a node will not return, replace it as in docs/guides/operations.md"
         }
     })
 }

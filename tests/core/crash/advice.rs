@@ -1,7 +1,7 @@
 //! What an operator is told about skipping ahead, and the creation of several sequences.
 
 use lamport_seq::__private::admin::Creation;
-use lamport_seq::__private::{admin, open_sequence};
+use lamport_seq::__private::{WaitingFor, admin, open_sequence};
 
 use super::*;
 
@@ -62,7 +62,7 @@ async fn a_handle_tells_a_wait_for_the_disks_from_an_outage() {
     let is_waiting_during = async |count| {
         let probe = async {
             sleep(SYNC_TIME / 2).await;
-            admin::is_waiting_for_disks(&store, &orders())
+            admin::waiting_for(&store, &orders()) == Some(WaitingFor::Disks)
         };
         let (_, is_waiting) = tokio::join!(sequence.reserve(count), probe);
         sleep(MINUTE).await;
@@ -78,4 +78,22 @@ async fn a_handle_tells_a_wait_for_the_disks_from_an_outage() {
 
     site.is_silent.store(true, Relaxed);
     assert!(!is_waiting_during(2_000_000).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_skip_does_not_count_toward_the_timeout_of_an_open_sequence() {
+    for is_buffered in [false, true] {
+        let site = declared().await;
+        let opened = open_sequence(&connect(&site), orders()).timeout(SYNC_TIME / 3);
+        let sequence = opened.await.unwrap();
+        site.restart();
+        sleep(Duration::from_secs(4)).await;
+
+        let id = if is_buffered {
+            sequence.next_id().await
+        } else {
+            sequence.reserve(1).await.map(|range| range.first())
+        };
+        assert!(id.unwrap() > 1_000_000);
+    }
 }

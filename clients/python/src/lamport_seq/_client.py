@@ -13,7 +13,7 @@ from typing import NoReturn, Self
 
 from ._buffer import Buffer
 from ._connection import Server, Trust
-from ._deadline import DEFAULT_TIMEOUT, Deadline, DiskWaits
+from ._deadline import Deadline, ServerWaits
 from ._errors import InvalidRequest
 from ._fork import process_flag
 from ._protocol import Key, State, spell
@@ -21,6 +21,8 @@ from ._transport import MAX_REQUESTS, HttpTransport, Transport
 
 # How many new connections to one URL should reach all servers behind a load balancer.
 _PROBES = 16
+# The default timeout in seconds grows by this with each server, so that each gets the same time.
+_TIMEOUT_PER_SERVER = 2.0
 
 
 class _Session:
@@ -31,11 +33,11 @@ class _Session:
     this package looks up everything that blocks in its module at the time of use.
     """
 
-    def __init__(self, transport: Transport, timeout: float | None) -> None:
+    def __init__(self, transport: Transport, timeout: float, *, is_default: bool) -> None:
         self.is_ours = process_flag()
         self.lock_type = threading.Lock
         self.transport = transport
-        self.new_deadline = partial(Deadline, timeout, DiskWaits())
+        self.new_deadline = partial(Deadline, timeout, ServerWaits(), is_default=is_default)
         self.buffers: dict[str, Buffer] = {}
         self.executor = ThreadPoolExecutor(MAX_REQUESTS, "lamport-seq")
 
@@ -51,8 +53,8 @@ class Client:
         password: The servers' password.
         ca_file: A PEM file with the certificates to trust instead of the system's.
         timeout: The time limit in seconds for one call, across all servers. The default is 2
-            seconds, plus 60 if a server reports that it is waiting for the cluster's disks. A limit
-            that you set is never extended.
+            seconds for each server, plus 60 if one reports that it is waiting for the cluster's
+            disks or for a dead replica. A limit that you set is never extended.
         max_age: The time in seconds after which buffered IDs are burned.
     """
 
@@ -65,10 +67,8 @@ class Client:
         timeout: float | None = None,
         max_age: float = 60.0,
     ) -> None:
-        self._timeout = timeout
-        self._usual_timeout = DEFAULT_TIMEOUT if timeout is None else timeout
-        for name, seconds in (("timeout", self._usual_timeout), ("max_age", max_age)):
-            if not 0 < seconds <= 86400:
+        for name, seconds in (("timeout", timeout), ("max_age", max_age)):
+            if seconds is not None and not 0 < seconds <= 86400:
                 raise ValueError(f"`{name}` must be more than 0 and at most 86400 seconds")
         if ca_file == "":
             raise ValueError("`ca_file` is empty; pass None to trust the system's certificates")
@@ -77,10 +77,12 @@ class Client:
         self._servers = [Server.parse(url, password, trust) for url in urls]
         if not self._servers:
             raise ValueError("`urls` is empty; pass the URL of at least one server")
+        self._has_default_timeout = timeout is None
+        self._timeout = _TIMEOUT_PER_SERVER * len(self._servers) if timeout is None else timeout
         self._max_age = max_age
         # Every clone of a memory snapshot would issue the same buffered IDs.
         self._may_buffer = os.environ.get("AWS_LAMBDA_INITIALIZATION_TYPE") != "snap-start"
-        self._last_session = _Session(self._new_transport(), self._timeout)
+        self._last_session = self._new_session()
 
     def sequence(self, name: str, *, buffered: bool = False) -> Sequence:
         """Returns a sequence without contacting a server. `lseq create` must have created it.
@@ -108,14 +110,17 @@ class Client:
         raise TypeError("a Client cannot be copied or pickled; share it, or create another")
 
     def _new_transport(self) -> Transport:
-        return HttpTransport(self._servers, self._usual_timeout)
+        return HttpTransport(self._servers, self._timeout)
+
+    def _new_session(self) -> _Session:
+        return _Session(self._new_transport(), self._timeout, is_default=self._has_default_timeout)
 
     def _session(self) -> _Session:
         # A lock could be inherited while it is held. Without one, threads of a new child may each
         # create a session, which can only leave a gap.
         session = self._last_session
         if not session.is_ours[0] or session.lock_type is not threading.Lock:
-            session = self._last_session = _Session(self._new_transport(), self._timeout)
+            session = self._last_session = self._new_session()
         return session
 
 
@@ -211,7 +216,7 @@ class Sequence:
 
     def _burn_through(self, last: int, state: State) -> None:
         """Burns the IDs up to the reserved ID `last` that the servers or this process hold."""
-        servers, timeout = self._client._servers, self._client._usual_timeout
+        servers, timeout = self._client._servers, self._client._timeout
         count = 1
         while count > 0:
             batches = []

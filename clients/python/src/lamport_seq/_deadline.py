@@ -1,4 +1,4 @@
-"""The time limit of a call, which by default allows for a wait for the cluster's disks."""
+"""The time limit of a call, which by default allows for the waits that a server reports."""
 
 import threading
 from collections.abc import Iterator
@@ -6,13 +6,12 @@ from contextlib import contextmanager
 from math import inf
 from time import monotonic
 
-DEFAULT_TIMEOUT = 2.0
-# A wait for the disks takes about 15 seconds by default, and several can follow each other.
+# A wait for the disks or a dead replica takes about 20 seconds, and several can follow each other.
 _EXTENSION = 60.0
 
 
-class DiskWaits:
-    """The requests of one client that wait for the disks, and so can hold up its other calls."""
+class ServerWaits:
+    """The requests of one client that a server holds back, which can hold up its other calls."""
 
     def __init__(self) -> None:
         self._current: set[object] = set()
@@ -34,14 +33,14 @@ class DiskWaits:
 
 
 class Deadline:
-    """The `end` of one call on the monotonic clock. It is fixed unless `timeout` is None."""
+    """The `end` of one call on the monotonic clock. It is fixed unless `is_default`."""
 
-    def __init__(self, timeout: float | None, waits: DiskWaits) -> None:
+    def __init__(self, timeout: float, waits: ServerWaits, *, is_default: bool = False) -> None:
         self.waits = waits
-        self.is_default = timeout is None
+        self.is_default = is_default
         self._began = monotonic()
         self._may_extend = self.is_default
-        self.end = self._began + (DEFAULT_TIMEOUT if timeout is None else timeout)
+        self.end = self._began + timeout
 
     def extend(self) -> bool:
         """Extends a default deadline, once. Returns whether it has changed."""
@@ -52,7 +51,7 @@ class Deadline:
         return True
 
     def extend_if_held_up(self) -> bool:
-        """Like `extend`, but only if another request has waited for the disks during this call."""
+        """Like `extend`, but only if another request has been held back during this call."""
         return self.waits.any_since(self._began) and self.extend()
 
     def acquire(self, lock: threading.Lock | threading.Semaphore) -> bool:

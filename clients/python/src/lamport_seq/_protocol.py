@@ -80,7 +80,7 @@ class Response:
     content_type: str
     body: bytes
     nonce: str | None
-    is_waiting_for_disks: bool = False
+    is_waiting: bool = False
 
 
 def spell(key: Key) -> str:
@@ -157,7 +157,7 @@ def parse_response(data: bytes) -> Response | None:
     if len(body) < int(length):
         return None
     content_type = headers.get("content-type", "").partition(";")[0]
-    is_waiting = status[1] == "503" and headers.get("lseq-waiting-for") == "disks"
+    is_waiting = status[1] == "503" and "lseq-waiting-for" in headers
     return Response(int(status[1]), content_type, body, headers.get("lseq-nonce"), is_waiting)
 
 

@@ -20,7 +20,7 @@ MAX_REQUESTS = 64
 _PAUSE = 0.05
 # For this many seconds, a server's reason for a failure also explains calls that time out.
 _REPORT_AGE = 60.0
-# The time limit in seconds for a request to a server that is waiting for the cluster's disks.
+# The time limit in seconds for a request to a server that has reported a wait.
 _PATIENCE = 30.0
 _RETRY = "try again, which can only leave a gap"
 
@@ -119,13 +119,13 @@ class HttpTransport:
         raise unavailable(name, self.explain(reasons or "timed out"))
 
     def _request(self, pool: Pool, method: str, path: str, deadline: Deadline) -> Response:
-        """Asks one server. With the default timeout, outlasts its wait for the cluster's disks."""
+        """Asks one server. With the default timeout, outlasts a wait that it reports."""
         limit = min(deadline.end, monotonic() + self._attempt_timeout)
         response = pool.request(method, path, limit)
-        if not (response.is_waiting_for_disks and deadline.is_default):
+        if not (response.is_waiting and deadline.is_default):
             return response
 
-        # This server has already reserved the IDs. Another would reserve more, and wait longer.
+        # This server's wait has begun. Another would have to begin its own.
         deadline.extend()
         with deadline.waits.track():
             limit = min(deadline.end, monotonic() + _PATIENCE)

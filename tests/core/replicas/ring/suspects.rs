@@ -1,5 +1,6 @@
 //! One replica crashes after another has missed a write (S38, S42).
 
+use lamport_seq::__private::{WaitingFor, admin};
 use lamport_seq::LamportTimestamp;
 use test_support::{SharedBuffer, assert_contains, assert_matches};
 
@@ -123,6 +124,46 @@ async fn s42_callers_wait_beyond_their_timeout_until_a_dead_replica_counts_as_do
         assert_eq!(id.unwrap(), 1);
         assert_matches!(began.elapsed().as_secs(), 22..=25);
         assert_eq!(log.text().matches(WAIT).count(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s42_each_death_of_a_replica_is_a_reported_wait_even_if_no_poll_has_seen_it_start() {
+    let large = Large::start(3, 3).await;
+    let text = large.create_on(0, Definition::default()).await;
+    let store = large.cluster.connect();
+    let (_client, sequences) = large.serve(store.clone(), &[&text]).await;
+    let waiting_for = || admin::waiting_for(&store, &name(&text));
+
+    for id in 1..=2 {
+        large.freeze(CRASHED);
+        large.detect_after(28 * SECOND);
+        sleep(6 * SECOND).await;
+
+        let probe = async {
+            sleep(SECOND).await;
+            waiting_for()
+        };
+        let (reserved, cause) = tokio::join!(reserve(&sequences[0]), probe);
+        assert_eq!((reserved.unwrap(), cause), (id, Some(WaitingFor::Replica)));
+        assert_eq!(waiting_for(), None);
+
+        large.start_unseen(&[CRASHED]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s42_a_replica_that_stays_stalled_gets_no_second_wait() {
+    let large = Large::start(3, 3).await;
+    let text = large.create_on(0, Definition::default()).await;
+    let (_client, sequences) = large.serve(large.cluster.connect(), &[&text]).await;
+    large.freeze(CRASHED);
+    sleep(MINUTE).await;
+
+    for seconds in [45..=46, 9..=10] {
+        let began = Instant::now();
+        assert!(reserve(&sequences[0]).await.unwrap_err().is_retryable());
+        assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
     }
 }
 

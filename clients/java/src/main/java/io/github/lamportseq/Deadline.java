@@ -7,18 +7,18 @@ import java.time.Duration;
  * that call may extend it.
  */
 final class Deadline {
-    /** A wait for the disks takes about 15 seconds by default, and another can follow it. */
+    /** A wait for the disks or a dead replica takes about 20 seconds, and another can follow it. */
     private static final Duration EXTENSION = Duration.ofSeconds(60);
 
     private final long began = System.nanoTime();
 
-    /** The client's waits for the disks, or null if this deadline is fixed. */
-    private final DiskWaits waits;
+    /** The waits of the client's requests, or null if this deadline is fixed. */
+    private final ServerWaits waits;
 
     private long end;
     private boolean extended;
 
-    private Deadline(Duration timeout, DiskWaits waits) {
+    private Deadline(Duration timeout, ServerWaits waits) {
         this.waits = waits;
         end = began + timeout.toNanos();
     }
@@ -28,8 +28,8 @@ final class Deadline {
         return new Deadline(timeout, null);
     }
 
-    /** Returns a deadline that allows for a wait for the cluster's disks. */
-    static Deadline extensible(Duration timeout, DiskWaits waits) {
+    /** Returns a deadline that allows for a wait that a server reports. */
+    static Deadline extensible(Duration timeout, ServerWaits waits) {
         return new Deadline(timeout, waits);
     }
 
@@ -56,7 +56,7 @@ final class Deadline {
         return true;
     }
 
-    /** Like {@link #extend}, but only if a request has waited for the disks during this call. */
+    /** Like {@link #extend}, but only if a request has been held back during this call. */
     boolean extendIfHeldUp() {
         return !isFixed() && waits.anySince(began) && extend();
     }

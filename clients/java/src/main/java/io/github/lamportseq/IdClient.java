@@ -109,8 +109,7 @@ public interface IdClient extends AutoCloseable {
         private final List<String> urls;
         private String password;
         private Path caFile;
-        private Duration timeout = Duration.ofSeconds(2);
-        private boolean defaultTimeout = true;
+        private Duration timeout;
         private Duration maxAge = Duration.ofSeconds(60);
         private int maxConnections = 32;
         private boolean buffering = true;
@@ -145,15 +144,14 @@ public interface IdClient extends AutoCloseable {
         /**
          * Limits the total time of a call. Each server gets an equal share.
          *
-         * <p>The default is 2 seconds, plus 60 if a server reports that it is waiting for the
-         * cluster's disks. A limit that you set is never extended.
+         * <p>The default is 2 seconds for each server, plus 60 if one reports that it is waiting
+         * for the cluster's disks or for a dead replica. A limit that you set is never extended.
          *
          * @param timeout from 1 ms to one day
          * @return this builder
          */
         public Builder timeout(Duration timeout) {
             this.timeout = checked("timeout", timeout);
-            defaultTimeout = false;
             return this;
         }
 
@@ -238,9 +236,11 @@ public interface IdClient extends AutoCloseable {
             String authorization = password == null
                     ? null
                     : "Basic " + base64.encodeToString((":" + password).getBytes(UTF_8));
+            boolean defaultTimeout = timeout == null;
+            Duration total = defaultTimeout ? Duration.ofSeconds(2L * servers.size()) : timeout;
             return new Settings(
                     servers, authorization, caFile == null ? null : Tls.trusting(caFile), proxy,
-                    timeout, defaultTimeout, maxAge, maxConnections,
+                    total, defaultTimeout, maxAge, maxConnections,
                     buffering && !Snapshots.areAnnounced());
         }
 

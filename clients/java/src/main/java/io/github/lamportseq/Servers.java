@@ -30,11 +30,11 @@ final class Servers {
         }
     }
 
-    /** The server is waiting for the cluster's disks, and will then have the IDs. */
-    private static final class DiskWait extends Outage {
+    /** The server is holding back the IDs deliberately, and will have them after its wait. */
+    private static final class ServerWait extends Outage {
         private static final long serialVersionUID = 1;
 
-        DiskWait(String reason) {
+        ServerWait(String reason) {
             super(reason);
         }
     }
@@ -47,11 +47,11 @@ final class Servers {
     /** The pause after every server has failed once more. */
     private static final long PAUSE_NANOS = Duration.ofMillis(50).toNanos();
 
-    /** The time limit for a request to a server that is waiting for the cluster's disks. */
+    /** The time limit for a request to a server that has reported a wait. */
     private static final Duration PATIENCE = Duration.ofSeconds(30);
 
     private final Settings settings;
-    private final DiskWaits waits = new DiskWaits();
+    private final ServerWaits waits = new ServerWaits();
     private final List<Pool> pools;
     private final String commonHeaders;
     private final Duration share;
@@ -178,19 +178,19 @@ final class Servers {
         return new IdException.Unavailable("interrupted while waiting for an ID");
     }
 
-    /** Asks one server. With the default timeout, outlasts its wait for the cluster's disks. */
+    /** Asks one server. With the default timeout, outlasts a wait that it reports. */
     private Response ask(Pool pool, String method, String path, Deadline deadline)
             throws IOException, InterruptedException {
         try {
             Duration patience = settings.timeout().dividedBy(2);
             return request(pool, method, path, deadline.within(share), patience);
-        } catch (DiskWait wait) {
+        } catch (ServerWait wait) {
             if (deadline.isFixed()) {
                 throw wait;
             }
         }
 
-        // This server has already reserved the IDs. Another would reserve more, and wait longer.
+        // This server's wait has begun. Another would have to begin its own.
         deadline.extend();
         waits.begin();
         try {
@@ -227,9 +227,9 @@ final class Servers {
                 case 500 -> kind.equals("refused")
                         ? new IdException(message)
                         : new IdException.Stopped(message);
-                default -> throw response.header("lseq-waiting-for").equals("disks")
-                        ? new DiskWait(detail)
-                        : new Outage(detail);
+                default -> throw response.header("lseq-waiting-for").isEmpty()
+                        ? new Outage(detail)
+                        : new ServerWait(detail);
             };
         }
         throw new ProtocolException("HTTP status " + status + " from a proxy or another program");

@@ -18,7 +18,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param password Password of the servers.
  * @param caFile PEM file with the certificate authorities to trust.
  * @param proxy HTTP proxy to send requests through.
- * @param timeout Total time for a call. Only the default allows for a wait for the cluster's disks.
+ * @param timeout Total time for a call. Only the default allows for a wait that a server reports.
  * @param maxAge How long buffered IDs may be issued.
  * @param maxConnections Limit on the connections to each URL.
  * @param buffering Whether IDs may be kept in memory.

@@ -1,7 +1,7 @@
 package io.github.lamportseq;
 
-/** The requests of one client that wait for the cluster's disks, and so can hold up other calls. */
-final class DiskWaits {
+/** The requests of one client that a server holds back, which can hold up its other calls. */
+final class ServerWaits {
     private int current;
     private long lastEnd = System.nanoTime();
 

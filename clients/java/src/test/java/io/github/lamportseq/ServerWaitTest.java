@@ -27,8 +27,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
-/** Calls while a server waits for the cluster's disks for longer than the default timeout. */
-class DiskWaitTest {
+/** Calls while a server holds back its IDs for longer than the default timeout. */
+class ServerWaitTest {
     private static final Duration WAIT = Duration.ofSeconds(4);
 
     /** Issues IDs up to a margin, and further ones after a wait, which it reports as lseq does. */
@@ -36,6 +36,7 @@ class DiskWaitTest {
         final AtomicInteger requests = new AtomicInteger();
         final AtomicLong issued = new AtomicLong();
         volatile boolean down;
+        volatile String cause = "disks";
 
         private final HttpServer server =
                 HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 50);
@@ -76,7 +77,7 @@ class DiskWaitTest {
             if (down) {
                 send(exchange, 503, "{\"kind\":\"unavailable\",\"detail\":\"no quorum\"}");
             } else if (left > limit) {
-                exchange.getResponseHeaders().set("Lseq-Waiting-For", "disks");
+                exchange.getResponseHeaders().set("Lseq-Waiting-For", cause);
                 send(exchange, 503, "{\"kind\":\"unavailable\",\"detail\":\"the disks\"}");
             } else {
                 long last = issued.addAndGet(count);
@@ -129,6 +130,7 @@ class DiskWaitTest {
     @Test
     void aRefillAndTheCallersBehindItOutlastTheWait() throws Exception {
         try (var server = new Waiting(1000); var ids = IdClient.create(server.url())) {
+            server.cause = "replica";
             assertAllServed(ids.bufferedSequence("orders"), 1000);
         }
     }
@@ -142,6 +144,14 @@ class DiskWaitTest {
     }
 
     @Test
+    void furtherServersDoNotShortenTheDefaultTimeForEach() {
+        var builder = IdClient.builder("http://127.0.0.1:1", "http://127.0.0.1:2");
+        assertEquals(Duration.ofSeconds(4), builder.settings().timeout());
+        builder.timeout(Duration.ofSeconds(3));
+        assertEquals(Duration.ofSeconds(3), builder.settings().timeout());
+    }
+
+    @Test
     void anExplicitTimeoutIsNotExtended() throws IOException {
         try (var server = new Waiting(0);
                 var ids = IdClient.builder(server.url()).timeout(Duration.ofSeconds(2)).build()) {
@@ -152,7 +162,7 @@ class DiskWaitTest {
 
     @Test
     void aDeadlineIsExtendedOnlyOnce() {
-        Deadline deadline = Deadline.extensible(Duration.ZERO, new DiskWaits());
+        Deadline deadline = Deadline.extensible(Duration.ZERO, new ServerWaits());
         assertTrue(deadline.extend());
         assertFalse(deadline.extend());
         assertTrue(deadline.nanosLeft() <= Duration.ofSeconds(60).toNanos());

@@ -1,4 +1,4 @@
-"""Calls while a server waits for the cluster's disks. They take real time, but less of it."""
+"""Calls while a server holds back its IDs. They take real time, but less of it."""
 
 import asyncio
 import re
@@ -24,17 +24,17 @@ DOWN = http({"kind": "unavailable", "detail": "no quorum"}, 503)
 
 @pytest.fixture(autouse=True)
 def short_default(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("_client", "_deadline"):
-        monkeypatch.setattr(f"lamport_seq.{module}.DEFAULT_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr("lamport_seq._client._TIMEOUT_PER_SERVER", TIMEOUT)
 
 
 class Waiting(Scripted):
     """Issues IDs up to `margin`, and further ones after a wait, which it reports as `lseq` does."""
 
-    def __init__(self, margin: int = 0, wait: float = WAIT) -> None:
+    def __init__(self, margin: int = 0, wait: float = WAIT, cause: bytes = b"disks") -> None:
         self.issued = 0
         self._margin = margin
         self._wait = wait
+        self._report = WAITING.replace(b"For: disks", b"For: " + cause)
         self._end: float | None = None
         self._lock = threading.Lock()
         super().__init__(self._respond)
@@ -47,7 +47,7 @@ class Waiting(Scripted):
             left, limit = self._end - time.monotonic(), 0.4 * millis / 1000
             time.sleep(max(0.0, min(left, limit)))
             if left > limit:
-                peer.send(WAITING)
+                peer.send(self._report)
                 return True
 
         with self._lock:
@@ -67,6 +67,21 @@ def test_a_large_request_is_repeated_once_and_on_the_same_server(waiting: Waitin
     with Waiting() as other, Client([waiting.url, other.url]) as client:
         assert client.sequence("orders").next_ids(10_000) == list(range(1, 10_001))
     assert (len(waiting.requests), waiting.issued, other.requests) == (2, 10_000, [])
+
+
+def test_a_wait_for_a_replica_is_outlasted_too() -> None:
+    with Waiting(cause=b"replica") as server, Client(server.url) as client:
+        assert client.sequence("orders").next_id() == 1
+
+
+def test_further_servers_do_not_shorten_the_time_for_a_slow_response() -> None:
+    def respond_slowly(peer: Peer) -> bool:
+        time.sleep(TIMEOUT / 2)
+        peer.send(http(batch((1, 1, 1))))
+        return True
+
+    with Scripted(respond_slowly) as server, Client([server.url] * 3) as client:
+        assert client.sequence("orders").next_id() == 1
 
 
 def test_a_refill_and_the_callers_behind_it_outlast_the_wait() -> None:

@@ -1,4 +1,4 @@
-//! Tells a client that its request waits for the cluster's disks, before the client gives up.
+//! Tells a client that its request is held back deliberately, before the client gives up.
 //!
 //! Such a wait outlasts the timeout of most clients, to which the server would seem to hang.
 
@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+use lamport_seq::__private::WaitingFor;
 use tokio::time::timeout;
 
 use super::response::{HttpError, Response};
@@ -27,32 +28,40 @@ pub(super) fn client_timeout(headers: &HeaderMap) -> Result<Option<Duration>, Ht
     }
 }
 
-/// Runs `allocation`, but responds with status 503 shortly before the client's timeout if it
-/// `is_waiting` then.
+/// Runs `allocation`, but responds with status 503 shortly before the client's timeout if it is
+/// `waiting_for` something then.
 pub(super) async fn explain(
     name: &str,
     allocation: impl Future<Output = Result<Response, HttpError>>,
     client_timeout: Option<Duration>,
-    is_waiting: impl FnOnce() -> bool,
+    waiting_for: impl FnOnce() -> Option<WaitingFor>,
 ) -> Result<Response, HttpError> {
     let mut allocation = pin!(allocation);
     let Some(limit) = client_timeout else { return allocation.await };
 
     let transit = MAX_TRANSIT.min(limit / 5);
-    match timeout(limit.saturating_sub(transit), &mut allocation).await {
-        Ok(result) => result,
-        Err(_) if is_waiting() => Ok(waiting(name)),
-        Err(_) => allocation.await,
+    if let Ok(result) = timeout(limit.saturating_sub(transit), &mut allocation).await {
+        return result;
+    }
+    match waiting_for() {
+        Some(cause) => Ok(waiting(name, cause)),
+        None => allocation.await,
     }
 }
 
-fn waiting(name: &str) -> Response {
+fn waiting(name: &str, cause: WaitingFor) -> Response {
+    let (value, awaited, seconds) = match cause {
+        WaitingFor::Disks => ("disks", "for the cluster's disks", 15),
+        WaitingFor::Replica => {
+            ("replica", "until the cluster regards a replica that does not respond as down", 20)
+        }
+    };
     let detail = format!(
-        "the next IDs of `{name}` are waiting for the cluster's disks, which takes about 15 \
-         seconds with Cassandra's default settings; a longer timeout covers this wait"
+        "the next IDs of `{name}` are waiting {awaited}, which takes about {seconds} seconds with \
+         Cassandra's default settings; a longer timeout covers this wait"
     );
     let mut response = HttpError::unavailable(detail).into_response();
-    response.headers_mut().insert(WAITING_FOR, HeaderValue::from_static("disks"));
+    response.headers_mut().insert(WAITING_FOR, HeaderValue::from_static(value));
     response
 }
 
@@ -62,29 +71,34 @@ mod tests {
 
     use super::*;
 
-    async fn respond(limit: Option<Duration>, is_waiting: bool) -> Response {
+    async fn respond(limit: Option<Duration>, cause: Option<WaitingFor>) -> Response {
         let allocation = async {
             sleep(Duration::from_secs(15)).await;
             Ok(Response::default())
         };
-        let result = explain("orders", allocation, limit, || is_waiting).await;
+        let result = explain("orders", allocation, limit, || cause).await;
         result.unwrap_or_else(HttpError::into_response)
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_wait_that_outlasts_the_client_ends_a_request() {
         let short = Duration::from_secs(2);
-        let began = Instant::now();
-        let response = respond(Some(short), true).await;
-        assert!(began.elapsed() < short);
-        assert_eq!(response.status().as_u16(), 503);
-        assert_eq!(response.headers()["Lseq-Waiting-For"], "disks");
-        let body = format!("{:?}", response.body());
-        assert!(body.contains("`orders` are waiting for the cluster's disks"), "{body}");
+        for (cause, header, text) in [
+            (WaitingFor::Disks, "disks", "`orders` are waiting for the cluster's disks"),
+            (WaitingFor::Replica, "replica", "`orders` are waiting until the cluster regards"),
+        ] {
+            let began = Instant::now();
+            let response = respond(Some(short), Some(cause)).await;
+            assert!(began.elapsed() < short);
+            assert_eq!(response.status().as_u16(), 503);
+            assert_eq!(response.headers()["Lseq-Waiting-For"], header);
+            let body = format!("{:?}", response.body());
+            assert!(body.contains(text), "{body}");
+        }
 
-        assert!(respond(Some(short), false).await.status().is_success());
+        assert!(respond(Some(short), None).await.status().is_success());
         for patient in [None, Some(8 * short), Some(Duration::from_millis(u64::MAX))] {
-            assert!(respond(patient, true).await.status().is_success());
+            assert!(respond(patient, Some(WaitingFor::Disks)).await.status().is_success());
         }
     }
 
