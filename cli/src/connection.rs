@@ -1,5 +1,6 @@
 //! A command's connection to a store.
 
+use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,15 +9,20 @@ use lamport_seq::__private::{StoreHandleExt as _, admin, without_background_work
 use lamport_seq::recovery::Declaration;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Client, Error, StoreHandle};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::lookup::Lookup;
+use crate::printer::Printer;
 use crate::runner::Runner;
 
 /// The range of connect timeouts that the driver accepts.
 const MIN_CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 const MAX_CONNECT_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The pause between two attempts to connect to a cluster that may be starting.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -49,6 +55,26 @@ impl Connection {
     ) -> anyhow::Result<Self> {
         settings.creates |= if_missing == IfMissing::Create;
         let store = store(&runner, &settings)?;
+        Ok(Self { store, settings, runner: runner.into() })
+    }
+
+    /// Like [`on`](Self::on), but waits without a limit for a cluster that cannot be reached.
+    #[cfg(feature = "serve")]
+    pub(crate) fn when_up(
+        runner: Runner,
+        mut settings: Settings,
+        if_missing: IfMissing,
+    ) -> anyhow::Result<Self> {
+        if settings.file().is_some() {
+            return Self::on(runner, settings, if_missing);
+        }
+
+        settings.creates |= if_missing == IfMissing::Create;
+        let log = |location: &str, cause: &str| {
+            tracing::warn!(location, error = cause, "not ready until the store can be reached");
+        };
+        let connect = || settings.connect(runner.timeout);
+        let store = runner.wait(retry(connect, None, log)).map_err(connect_error)?;
         Ok(Self { store, settings, runner: runner.into() })
     }
 
@@ -110,6 +136,64 @@ pub(crate) fn store(runner: &Runner, settings: &Settings) -> anyhow::Result<Stor
 
 /// Connects to a cluster for CQL-specific operations.
 pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<CqlStore> {
+    runner.wait(CqlStore::connect(cluster_options(runner, settings)?)).map_err(connect_error)
+}
+
+/// Like [`cluster`], but waits up to the timeout for a cluster that cannot be reached. The runner's
+/// timeout then starts again.
+pub(crate) fn cluster_when_up(
+    runner: &mut Runner,
+    settings: &Settings,
+    printer: Printer,
+) -> anyhow::Result<CqlStore> {
+    let options = cluster_options(runner, settings)?;
+    let seconds = runner.timeout.as_secs_f64();
+    let note = |location: &str, cause: &str| {
+        printer
+            .note(&format!("waiting up to {seconds} s until {location} can be reached: {cause}"));
+    };
+
+    let connect = || CqlStore::connect(options.clone());
+    let store = runner.wait(retry(connect, Some(runner.timeout), note)).map_err(connect_error)?;
+    runner.restart();
+    Ok(store)
+}
+
+/// Repeats `connect` while the store is unavailable, for up to `limit`. Calls `report` with the
+/// store's location and the cause whenever that changes.
+async fn retry<T, F: Future<Output = Result<T, Error>>>(
+    connect: impl Fn() -> F,
+    limit: Option<Duration>,
+    report: impl Fn(&str, &str),
+) -> Result<T, Error> {
+    let end = limit.map(|limit| Instant::now() + limit);
+    let mut reported = String::new();
+    let mut result = connect().await;
+
+    while let Err(error @ Error::Unavailable { location, .. }) = &result
+        && end.is_none_or(|end| Instant::now() < end)
+    {
+        let causes = std::iter::successors(error.source(), |&cause| cause.source());
+        let cause = causes.last().map_or("it did not respond".to_owned(), ToString::to_string);
+        if cause != reported {
+            report(location, &cause);
+            reported = cause;
+        }
+
+        let attempt = async {
+            sleep(RETRY_INTERVAL).await;
+            connect().await
+        };
+        result = match end {
+            // An attempt that is cut short says less than the failure before it.
+            Some(end) => timeout_at(end, attempt).await.unwrap_or(result),
+            None => attempt.await,
+        };
+    }
+    result
+}
+
+fn cluster_options(runner: &Runner, settings: &Settings) -> anyhow::Result<CqlOptions> {
     let mut options = CqlOptions::from_url(&settings.url).map_err(connect_error)?;
     options =
         options.connect_timeout(runner.timeout.clamp(MIN_CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT));
@@ -119,8 +203,7 @@ pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<Cq
     if let Some(file) = &settings.password.file {
         options = options.password_file(file);
     }
-
-    runner.wait(CqlStore::connect(options)).map_err(connect_error)
+    Ok(options)
 }
 
 /// Describes an error as a failure to connect, or says where an invalid URL is configured.

@@ -56,6 +56,11 @@ impl Runner {
         countdown::clear();
     }
 
+    /// Starts the timeout again.
+    pub(crate) fn restart(&mut self) {
+        self.deadline = Instant::now() + self.timeout;
+    }
+
     /// Returns the time left until the deadline, which connecting and the first request share.
     pub(crate) fn remaining(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());

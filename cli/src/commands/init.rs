@@ -49,7 +49,8 @@ const CREATE_TABLE: &str = "CREATE TABLE IF NOT EXISTS ";
 /// releases can then no longer reserve IDs, so first read docs/guides/upgrading.md.
 ///
 /// Prints a summary; -v also prints each CQL statement. Safe to repeat: existing objects are left
-/// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
+/// unchanged. Waits for a cluster that is not up yet, and retries a step that times out, until
+/// --timeout, which is two minutes by default.
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
@@ -269,8 +270,8 @@ impl Args {
         settings: &Settings,
         request: &Request,
     ) -> anyhow::Result<Found> {
-        let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
-        let store = connection::cluster(&runner, settings)?;
+        let mut runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
+        let store = connection::cluster_when_up(&mut runner, settings, context.printer)?;
         let schema = runner.wait(TableSchema::inspect(&store, runner.remaining()))?;
 
         let replication = self.replication.get();

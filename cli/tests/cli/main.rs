@@ -48,6 +48,7 @@ mod serve;
 mod servers;
 mod settings;
 #[cfg(target_os = "linux")]
+mod starting_node;
 mod status_line;
 mod store_status;
 #[cfg(unix)]

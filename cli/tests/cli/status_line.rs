@@ -21,9 +21,9 @@ fn tools_connecting_shows_a_status_only_on_a_terminal() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("cassandra://{}/ids", silent.local_addr().unwrap());
     let env = TestEnv::bare().with("LSEQ_STORE", &url).with("LSEQ_TIMEOUT", "8s");
-    let redirected = env.spawn(&["init"]);
+    let redirected = env.spawn(&["list"]);
 
-    let shown = env.snapshot(&on_terminal(&env, "init").env("NO_COLOR", "1").output().unwrap());
+    let shown = env.snapshot(&on_terminal(&env, "list").env("NO_COLOR", "1").output().unwrap());
     assert_contains!(shown, STATUS);
     assert_contains!(shown, " s)\r\x1b[Kerror: ");
 

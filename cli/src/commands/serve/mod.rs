@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 use self::announce::announce;
 pub(crate) use self::arguments::Args;
-use self::system::{notify, raise_descriptor_limit};
+use self::system::{ExitOnSignal, notify, raise_descriptor_limit};
 use super::Context;
 use crate::connection::{Connection, IfMissing};
 use crate::exit::Exit;
@@ -53,7 +53,8 @@ impl Args {
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
-        let connection = Connection::on(
+        let starting = ExitOnSignal::new(&[SIGINT, SIGTERM])?;
+        let connection = Connection::when_up(
             runner,
             context.settings()?,
             IfMissing::create_if(!to_create.is_empty()),
@@ -67,6 +68,7 @@ impl Args {
         create(&connection, to_create)?;
 
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
+        drop(starting);
         // An idle server keeps nobody waiting.
         status_line::stop();
         // Clients need the server even if a log collector has died or its disk is full.

@@ -1,6 +1,34 @@
 //! Operating system integration.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::failure::Failure;
+
+/// Makes signals end the process with exit code 0, until it is dropped. The first process of a
+/// container would otherwise ignore them.
+pub(super) struct ExitOnSignal(Arc<AtomicBool>);
+
+impl ExitOnSignal {
+    pub(super) fn new(signals: &[i32]) -> Result<Self, Failure> {
+        let is_active = Arc::new(AtomicBool::new(true));
+        for &signal in signals {
+            signal_hook::flag::register_conditional_shutdown(signal, 0, is_active.clone())
+                .map_err(|error| {
+                    Failure::refused("cannot install signal handlers").source(error)
+                })?;
+        }
+        Ok(Self(is_active))
+    }
+}
+
+impl Drop for ExitOnSignal {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::SeqCst);
+    }
+}
 
 /// Raises the soft limit on open files to fit `connections`, as far as the hard limit allows.
 pub(super) fn raise_descriptor_limit(connections: usize) {
