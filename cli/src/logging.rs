@@ -143,7 +143,8 @@ pub(crate) fn directives(verbose: u8) -> &'static str {
             "lamport_seq::watermarks=warn,lamport_seq::compatibility=warn,lamport_seq::tls=warn,\
              lamport_seq::progress=info"
         }
-        1 => "lamport_seq=info,warn",
+        // The driver logs each attempt to reconnect, and the library reports that outage once.
+        1 => "lamport_seq=info,scylla::cluster::metadata::cc_establisher=off,warn",
         2 => "lamport_seq=debug,info",
         _ => "trace",
     }

@@ -13,6 +13,7 @@ use super::repair::{IfDropped, repair};
 use crate::catalog::{Catalog, Operation, dropping};
 use crate::error::{Error, Suggestion};
 use crate::evidence::{Kind, Verdict};
+use crate::protocol::handle::Failures;
 use crate::protocol::resume_recovered;
 use crate::runtime::concurrent::try_join_limited;
 use crate::store::NoticeKind;
@@ -35,11 +36,13 @@ enum Outcome {
 
 /// Examines each sequence that stops on the catalog's handle, until the future is dropped.
 pub(super) async fn run(catalog: &Catalog) {
+    let mut failures = Failures::default();
     loop {
         let stopped = catalog.store.recoveries().due().into_iter();
         let examined = stopped.map(|name| async move { examine(catalog, &name).await });
-        if let Err(error) = try_join_limited(CONCURRENCY, examined).await {
-            tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+        let result = try_join_limited(CONCURRENCY, examined).await;
+        failures.log(&result);
+        if result.is_err() {
             sleep(RETRY_DELAY).await;
         }
         sleep(INTERVAL).await;

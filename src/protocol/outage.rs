@@ -1,20 +1,27 @@
 //! Tracks store outages for readiness probes, and logs the start and end of each.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Protocol;
-use super::handle::{Outage, SequenceState};
+use super::handle::{LatestFailure, Outage, SequenceState};
 use crate::runtime::lock;
 use crate::store::StoreError;
 
+/// A failure that follows another one within this time is part of the same outage in the log.
+const SAME_OUTAGE: Duration = Duration::from_secs(60);
+
 /// Tracks whether one client's requests to the store are failing.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct OutageTracker {
     /// Boxed to keep generators small, since outages are rare.
     current: Mutex<Option<Box<Outage>>>,
+    /// Whether this client has logged the start of the current outage.
+    has_logged: AtomicBool,
+    latest_failure: LatestFailure,
 }
 
 impl Protocol {
@@ -43,7 +50,12 @@ impl Protocol {
 }
 
 impl OutageTracker {
-    /// Records a failed request, and logs it if it starts an outage.
+    pub(super) fn new(latest_failure: LatestFailure) -> Self {
+        Self { current: Mutex::default(), has_logged: AtomicBool::new(false), latest_failure }
+    }
+
+    /// Records a failed request, and logs it if it starts an outage. Only one client of a handle
+    /// does that, because a server can have thousands.
     pub(crate) fn failed(&self, cause: &StoreError, state: &SequenceState) {
         let is_first = {
             let mut current = lock(&self.current);
@@ -52,9 +64,13 @@ impl OutageTracker {
             current.replace(Box::new(Outage { since, last, cause: cause.clone() })).is_none()
         };
 
+        let previous = lock(&self.latest_failure).replace(Instant::now());
+        let is_known = previous.is_some_and(|at| at.elapsed() < SAME_OUTAGE);
+
         // Log outside the lock, because a subscriber may query the state. Operators alert on this
         // exact message, so it must not change.
-        if is_first {
+        if is_first && !is_known {
+            self.has_logged.store(true, Ordering::Relaxed);
             let SequenceState { sequence, location, .. } = state;
             let location = cause.watermark_place().unwrap_or(location);
             tracing::warn!(%sequence, %location, "the store does not answer as it should: {cause}");
@@ -73,7 +89,10 @@ impl OutageTracker {
 
     fn end_if(&self, state: &SequenceState, is_over: fn(&StoreError) -> bool) {
         let ended = lock(&self.current).take_if(|outage| is_over(&outage.cause));
-        if let Some(outage) = ended {
+        if let Some(outage) = ended
+            && self.has_logged.swap(false, Ordering::Relaxed)
+        {
+            *lock(&self.latest_failure) = None;
             let SequenceState { sequence, location, .. } = state;
             let location = outage.cause.watermark_place().unwrap_or(location);
             let lasted = outage.since.elapsed().as_millis();

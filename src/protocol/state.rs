@@ -53,7 +53,7 @@ impl Protocol {
             locations: store.locations().clone(),
             handle: store.clone(),
             rng,
-            outage: Arc::default(),
+            outage: Arc::new(OutageTracker::new(store.latest_failure())),
             contention: Contention::default(),
             counts: Counts::default(),
             recording: Recording::default(),

@@ -265,3 +265,26 @@ async fn s13_an_outage_is_logged_once_at_its_start_and_end() {
     assert!(lines[0].contains("does not answer as it should"), "{log}");
     assert!(lines[1].contains("answers again after 60"), "{log}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn s13_each_outage_is_logged_once_for_all_sequences_of_a_handle() {
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    let store = FaultyStore::new();
+    let handle = store.handle();
+    let mut sequences = Vec::new();
+    for name in ["orders", "invoices", "users"] {
+        let open = open_sequence(&handle, name).create_if_missing(Definition::default());
+        sequences.push(open.await.unwrap());
+    }
+
+    for outages in 1..=2 {
+        for is_down in [true, false] {
+            store.set_unavailable(is_down);
+            for sequence in sequences.iter().cycle().take(12) {
+                assert_eq!(sequence.reserve(1).await.is_err(), is_down);
+            }
+        }
+        assert_eq!(log.text().lines().count(), 2 * outages, "{}", log.text());
+    }
+}

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::{MAX_BLOCK_TIME, Pages, lock};
 use lamport_seq::SequenceName;
+use lamport_seq::store::StoreErrorKind::{NotApplied, Unknown};
 use lamport_seq::store::{Row, StoreError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -57,6 +58,8 @@ impl Ids {
     async fn open_all(self: &Arc<Self>) {
         let names = match self.served_names().await {
             Ok(names) => names,
+            // Heartbeats already report outages.
+            Err(error) if matches!(error.kind(), NotApplied | Unknown) => return,
             Err(error) => return tracing::warn!(%error, "cannot look for new sequences"),
         };
 

@@ -1,5 +1,6 @@
 //! Whether a handle's heartbeats succeed, so that calls need not wait for a database that is down.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -22,6 +23,9 @@ pub(crate) struct Outage {
     pub(crate) cause: StoreError,
 }
 
+/// When a request of any client of a handle last failed, unless that outage has ended.
+pub(crate) type LatestFailure = Arc<Mutex<Option<Instant>>>;
+
 /// What the heartbeats have shown.
 #[derive(Default)]
 pub(super) struct Health {
@@ -35,6 +39,10 @@ pub(super) struct Health {
 }
 
 impl StoreHandle {
+    pub(crate) fn latest_failure(&self) -> LatestFailure {
+        self.0.latest_failure.clone()
+    }
+
     /// Records the result of the heartbeat that `began` at that time.
     pub(crate) fn set_health(&self, began: Instant, result: Result<(), StoreError>) {
         let known = self.outage();

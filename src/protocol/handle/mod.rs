@@ -23,14 +23,14 @@ use tokio::time::{Instant, timeout};
 
 pub use self::ext::StoreHandleExt;
 use self::health::Health;
-pub(crate) use self::health::{OUTAGE_TIMEOUT, Outage};
+pub(crate) use self::health::{LatestFailure, OUTAGE_TIMEOUT, Outage};
 pub(crate) use self::lease_watch::LeaseObservation;
 use self::lease_watch::Watch;
 use self::name_map::NameMap;
 use self::record_queue::RecordQueue;
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
-pub(crate) use self::recoveries::Recoveries;
+pub(crate) use self::recoveries::{Failures, Recoveries};
 pub(crate) use self::sequence_state::{SequenceState, WriteOrder};
 use self::task::Task;
 pub use self::task::tasks_of;
@@ -86,6 +86,7 @@ struct Inner {
     followers: Arc<()>,
     tasks: Tasks,
     health: sync::Mutex<Health>,
+    latest_failure: LatestFailure,
     background_slots: [Semaphore; 2],
     clock: Arc<dyn Clock>,
 }
@@ -180,6 +181,7 @@ impl StoreHandle {
                 followers: Arc::default(),
                 tasks,
                 health: sync::Mutex::default(),
+                latest_failure: LatestFailure::default(),
                 // Idle sequences and those in use have separate slots.
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,

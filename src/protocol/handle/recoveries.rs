@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
+use crate::error::Error;
 use crate::runtime::{Clock, lock};
 use crate::values::SequenceName;
 
@@ -23,6 +24,26 @@ pub struct AutoRecovered {
     pub skipped: u64,
     /// How often this handle has recovered the sequence.
     pub count: u64,
+}
+
+/// Logs why automatic recovery fails, without a line for each attempt during an outage.
+#[derive(Debug, Default)]
+pub(crate) struct Failures {
+    /// Whether the previous attempt had a transient failure.
+    is_outage: bool,
+}
+
+impl Failures {
+    /// Takes in the result of an attempt.
+    pub(crate) fn log<T>(&mut self, result: &Result<T, Error>) {
+        let was_outage = self.is_outage;
+        self.is_outage = result.as_ref().is_err_and(Error::is_transient);
+        if let Err(error) = result
+            && !(was_outage && self.is_outage)
+        {
+            tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+        }
+    }
 }
 
 /// A queue that reservations add to, and that automatic recovery works through.

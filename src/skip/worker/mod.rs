@@ -30,7 +30,7 @@ use crate::catalog::{Catalog, disk, inventory};
 use crate::crashes::{Losses, POLL_TIMEOUT};
 use crate::error::{Error, Suggestion};
 use crate::evidence::Entry;
-use crate::protocol::handle::{Recoveries, StoreHandle, StoreHandleExt as _};
+use crate::protocol::handle::{Failures, Recoveries, StoreHandle, StoreHandleExt as _};
 use crate::protocol::resume_recovered;
 use crate::runtime::{Entropy, Start, lock};
 use crate::store::{Listed, NoticeKind};
@@ -85,6 +85,7 @@ impl Worker {
 
     async fn sweep_when_due(&self) {
         let mut saved = BTreeMap::new();
+        let mut failures = Failures::default();
 
         loop {
             if let Some(losses) = self.guard.losses() {
@@ -103,8 +104,8 @@ impl Worker {
                     self.guard.end_recording();
                 }
 
-                if let Err(error) = result {
-                    tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+                failures.log(&result);
+                if result.is_err() {
                     sleep(5 * TICK).await;
                 }
             }
