@@ -46,8 +46,11 @@ impl Catalog {
         name: &SequenceName,
         work: impl FnOnce(Operation) -> F,
     ) -> Result<T, Error> {
+        let began = Instant::now();
         let operation = self.operation(name).await?;
-        runtime::detached(self.store.location_arc(), operation.deadline, work(operation)).await
+        let task =
+            runtime::detached(self.store.location_arc(), operation.deadline, work(operation));
+        task.await.map_err(|error| error.after(began.elapsed()))
     }
 
     /// Sends a request that is safe to repeat, until it succeeds or the timeout has passed.

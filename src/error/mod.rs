@@ -377,6 +377,14 @@ impl Error {
         self.stop().is_some_and(|stop| stop.cause == StopCause::Retired)
     }
 
+    /// Makes the error of a call's last step report the time that the whole call has `taken`.
+    pub(crate) fn after(mut self, taken: Duration) -> Self {
+        if let Self::Unavailable { waited, .. } | Self::Contended { waited, .. } = &mut self {
+            *waited = taken.max(*waited);
+        }
+        self
+    }
+
     /// Converts the error of a read that failed after `waited`.
     pub(crate) fn from_read_error(
         location: Arc<str>,

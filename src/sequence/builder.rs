@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use tokio::time::Instant;
 
 use super::Sequence;
@@ -105,6 +106,8 @@ impl SequenceBuilder {
         open: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
         self.store.creator().check()?;
+        let began = Instant::now();
+        let open = open.map_err(|error| error.after(began.elapsed()));
 
         let (Some(supervisor), Ok(name)) = (&self.supervisor, &self.name) else {
             return open.await;

@@ -89,7 +89,8 @@ impl<'a> Timeout<'a> {
 
     /// Returns `error`, unless an earlier reservation of this call had an unknown outcome (S3).
     pub(crate) fn worst(&mut self, error: Error) -> Error {
-        self.last.take().filter(|last| last.is_unknown() && error.is_retryable()).unwrap_or(error)
+        let unknown = self.last.take().filter(|last| last.is_unknown() && error.is_retryable());
+        unknown.unwrap_or(error).after(self.began.elapsed())
     }
 
     /// Fails if the deadline has passed.
@@ -104,9 +105,9 @@ impl<'a> Timeout<'a> {
             Some(outage) => Some(protocol.explain_contention(protocol.handle.unavailable(outage))),
             None => protocol.contended(),
         };
-        let cause = self.last.take().or_else(ongoing);
-        let sequence = protocol.name().clone();
         let waited = self.began.elapsed();
+        let cause = self.last.take().map(|last| last.after(waited)).or_else(ongoing);
+        let sequence = protocol.name().clone();
         Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
 }

@@ -37,9 +37,10 @@ def test_a_reason_from_the_server_replaces_other_failures() -> None:
         Client(server.url, timeout=PATIENT).sequence("orders").next_id()
 
 
-def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
+def test_a_recent_reason_explains_a_timeout_of_the_same_sequence(clock: Clock) -> None:
     with Scripted(sends(DOWN)) as server:
-        orders = Client(server.url, timeout=PATIENT).sequence("orders", buffered=True)
+        client = Client(server.url, timeout=PATIENT)
+        orders = client.sequence("orders", buffered=True)
         with pytest.raises(Unavailable):
             orders.next_id()
     buffer, expired = orders._attach(), Deadline(0, ServerWaits())
@@ -47,6 +48,8 @@ def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
         buffer.wait(expired)
     with buffer._requesting, pytest.raises(Unavailable, match=r"a refill; .* store is down"):
         buffer.wait(expired)
+    with pytest.raises(Unavailable, match=r"\(timed out\)"):
+        client.sequence("invoices", buffered=True)._attach().wait(expired)
     clock.advance(60)
     with pytest.raises(Unavailable, match=r"\(timed out\)"):
         buffer.wait(expired)

@@ -242,7 +242,7 @@ impl Executor {
 
         response.map_err(|error| Failure {
             is_unavailable: failure::is_unavailable(&error),
-            error: self.handle_failure(action, &error, &route, timeout),
+            error: self.handle_failure(action, &error, &route, coordinator, timeout),
         })
     }
 
@@ -267,7 +267,7 @@ impl Executor {
         statement.set_load_balancing_policy(Some(route.clone()));
 
         let response = self.session.query_unpaged(statement, &() as Values<'_>).await;
-        response.map_err(|error| self.handle_failure(action, &error, &route, timeout))
+        response.map_err(|error| self.handle_failure(action, &error, &route, None, timeout))
     }
 
     /// Returns the timeout of one request, or fails if the caller's deadline has passed (S13).
@@ -285,6 +285,7 @@ impl Executor {
         action: Action,
         error: &ExecutionError,
         route: &Route,
+        coordinator: Option<&Arc<Node>>,
         timeout: Duration,
     ) -> StoreError {
         match error {
@@ -296,7 +297,18 @@ impl Executor {
             _ => {}
         }
 
-        let error = failure::failed(action.label(), error, timeout);
+        let label = action.label();
+        let error = match (error, coordinator) {
+            (ExecutionError::ConnectionPoolError(error), Some(node)) => {
+                failure::unreachable_at(label, &node.address.to_string(), error)
+            }
+            // The request had only the rest of its call's time, which would mislead as a timeout.
+            (ExecutionError::RequestTimeout(_), _) if timeout < self.request_timeout => {
+                let message = format!("{label}: no response before the deadline");
+                StoreError::new(failure::kind(error), message)
+            }
+            _ => failure::failed(label, error, timeout),
+        };
         self.liveness.explain(add_hint(action, error))
     }
 

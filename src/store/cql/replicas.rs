@@ -95,7 +95,10 @@ impl Replicas for CqlStore {
                 return read_partition(&self.executor, None, name, read, deadline).await;
             };
             let Some(via) = lock(&self.discovery.coordinators).get(&id).cloned() else {
-                let message = format!("the node {id} has not responded to the latest poll");
+                let cluster = self.executor.session.get_cluster_state();
+                let node = cluster.get_nodes_info().iter().find(|node| node.host_id == id);
+                let node = node.map_or_else(|| id.to_string(), |node| node.address.to_string());
+                let message = format!("the node {node} has stopped responding");
                 return Err(StoreError::new(StoreErrorKind::NotApplied, message));
             };
             read_partition(&via.executor, Some(&via.node), name, read, deadline).await

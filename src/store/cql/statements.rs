@@ -185,7 +185,7 @@ impl Action {
             | Self::ReadCeilingAll
             | Self::ReadFirstCeilingAll
             | Self::ReadNextCeilingAll
-            | Self::ReadWatermarkAll => "looking for missing writes on every replica",
+            | Self::ReadWatermarkAll => "reading from every replica",
             Self::Move(_) => "updating the row",
             Self::Widen => "widening the bounds",
             Self::Retire(_) => "marking the row as dropped",

@@ -59,7 +59,7 @@ class Buffer:
                 if (value := self.take()) is not None:
                     return value
                 if not has_turn:
-                    reason = self._transport.explain("timed out waiting for a refill")
+                    reason = self._transport.explain(self._name, "timed out waiting for a refill")
                     raise unavailable(self._name, reason)
                 if not self.is_strict:
                     return self._request_first(deadline)

@@ -18,7 +18,7 @@ from ._protocol import Batch, Response, State, parse_batch, parse_state, target
 MAX_REQUESTS = 64
 # The pause in seconds after every server has failed once more.
 _PAUSE = 0.05
-# For this many seconds, a server's reason for a failure also explains calls that time out.
+# For this many seconds, a server's reason for a failure also explains its sequence's timeouts.
 _REPORT_AGE = 60.0
 # The time limit in seconds for a request to a server that has reported a wait.
 _PATIENCE = 30.0
@@ -34,8 +34,8 @@ class Transport(Protocol):
     def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
 
-    def explain(self, reason: str) -> str:
-        """Adds what a server has recently reported to the reason for a timeout."""
+    def explain(self, name: str, reason: str) -> str:
+        """Adds what a server has recently reported of this sequence to the reason for a timeout."""
 
     def close(self) -> None:
         """Closes the idle connections."""
@@ -49,7 +49,7 @@ class HttpTransport:
         self._attempt_timeout = timeout / len(servers)
         self._preferred = randbelow(len(servers)) if first is None else first
         self._turns = threading.Semaphore(MAX_REQUESTS)
-        self._last_report = ("", 0.0)
+        self._reports: dict[str, tuple[str, float]] = {}
 
     def fetch(self, name: str, count: int, key: str | None, deadline: Deadline) -> Batch:
         """Returns `count` IDs."""
@@ -61,9 +61,9 @@ class HttpTransport:
         parse = partial(parse_state, stored=stored)
         return self._call(name, "GET", target(name, None, key), parse, deadline)
 
-    def explain(self, reason: str) -> str:
-        """Adds what a server has recently reported to the reason for a timeout."""
-        report, expires = self._last_report
+    def explain(self, name: str, reason: str) -> str:
+        """Adds what a server has recently reported of this sequence to the reason for a timeout."""
+        report, expires = self._reports.get(name, ("", 0.0))
         return f"{reason}; {report}" if report and monotonic() < expires else reason
 
     def close(self) -> None:
@@ -80,7 +80,8 @@ class HttpTransport:
         rollback could issue duplicates of a sequence that another has stopped.
         """
         if not deadline.acquire(self._turns):
-            raise unavailable(name, self.explain(f"timed out behind {MAX_REQUESTS} other requests"))
+            reason = f"timed out behind {MAX_REQUESTS} other requests"
+            raise unavailable(name, self.explain(name, reason))
         failures: dict[str, str] = {}
         untrusted: set[Pool] = set()
         is_explained = False
@@ -97,7 +98,7 @@ class HttpTransport:
                     failures[pool.server.url] = str(error)
                     is_explained = True
                     report = f"{pool.server.url} recently reported: {error}"
-                    self._last_report = (report, monotonic() + _REPORT_AGE)
+                    self._reports[name] = (report, monotonic() + _REPORT_AGE)
                 except OSError as error:
                     failures.setdefault(pool.server.url, str(error))
                 except ValueError as error:
@@ -116,7 +117,7 @@ class HttpTransport:
             )
         if is_explained:
             raise Unavailable(f"cannot get an ID from {name!r} ({reasons}); {_RETRY}")
-        raise unavailable(name, self.explain(reasons or "timed out"))
+        raise unavailable(name, self.explain(name, reasons or "timed out"))
 
     def _request(self, pool: Pool, method: str, path: str, deadline: Deadline) -> Response:
         """Asks one server. With the default timeout, outlasts a wait that it reports."""

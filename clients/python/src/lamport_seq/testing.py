@@ -51,7 +51,7 @@ class _Counters:
     def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         raise IdError("a FakeClient stores no sequences; use it only in tests")
 
-    def explain(self, reason: str) -> str:
+    def explain(self, name: str, reason: str) -> str:
         return reason
 
     def close(self) -> None:

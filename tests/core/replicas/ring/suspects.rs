@@ -162,7 +162,9 @@ async fn s42_a_replica_that_stays_stalled_gets_no_second_wait() {
 
     for seconds in [45..=46, 9..=10] {
         let began = Instant::now();
-        assert!(reserve(&sequences[0]).await.unwrap_err().is_retryable());
+        let error = reserve(&sequences[0]).await.unwrap_err();
+        let Error::Unavailable { waited, .. } = error else { panic!("{error:?}") };
+        assert_eq!(waited, began.elapsed());
         assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
     }
 }

@@ -101,8 +101,8 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
     private BufferedSequence newBuffer(String name) {
         BufferedSequence.Source source =
                 (count, deadline) -> servers.allocate(name, null, count, deadline);
-        return new BufferedSequence(name, sequence(name), source, servers::explainTimeout, this,
-                servers::deadline, settings.maxAge());
+        return new BufferedSequence(name, sequence(name), source,
+                () -> servers.explainTimeout(name), this, servers::deadline, settings.maxAge());
     }
 
     @Override

@@ -12,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 
@@ -59,7 +60,8 @@ final class Servers {
     /** The index of the server to try first. It starts at random, to spread clients evenly. */
     private volatile int preferred;
 
-    private volatile Report lastReport;
+    /** The latest report on each sequence. One on the server as a whole has the empty name. */
+    private final Map<String, Report> reports = new ConcurrentHashMap<>();
 
     Servers(Settings settings, BufferedSequence.Scheduler scheduler) {
         this.settings = settings;
@@ -82,14 +84,14 @@ final class Servers {
     Allocation allocate(String name, String key, long count, Deadline deadline) {
         String path = "/v1/sequences/" + encode(name) + "/ids?format=ranges&count=" + count
                 + (key == null ? "" : "&key=" + encode(key));
-        return call("POST", path, "issued an ID of `" + name + "`", deadline,
+        return call(name, "POST", path, "issued an ID of `" + name + "`", deadline,
                 response -> Allocation.parse(response.body(), count));
     }
 
     /** Returns the last reserved ID from the first server that can check {@code storedIds}. */
     long check(String name, long[] storedIds, Deadline deadline) {
         String path = "/v1/sequences/" + encode(name);
-        return call("GET", path, "described `" + name + "`", deadline, response -> {
+        return call(name, "GET", path, "described `" + name + "`", deadline, response -> {
             Position position = Position.parse(response.body());
             position.check(name, storedIds);
             return position.lastReserved();
@@ -97,12 +99,13 @@ final class Servers {
     }
 
     Definition definition(String name, Deadline deadline) {
-        return call("GET", "/v1/sequences/" + encode(name), "described `" + name + "`", deadline,
+        String path = "/v1/sequences/" + encode(name);
+        return call(name, "GET", path, "described `" + name + "`", deadline,
                 response -> Definition.parse(response.body()));
     }
 
     void ping(Deadline deadline) {
-        call("GET", "/readyz", "was ready", deadline, response -> {
+        call("", "GET", "/readyz", "was ready", deadline, response -> {
             Response.require(response.body().startsWith("ready"), "not from `lseq serve`");
             return null;
         });
@@ -116,8 +119,8 @@ final class Servers {
      * Only unavailability leads to another server. In particular, if one server has stopped a
      * sequence after a rollback, another that has not noticed could issue duplicates.
      */
-    private <T> T call(
-            String method, String path, String goal, Deadline deadline, Parser<T> parser) {
+    private <T> T call(String name, String method, String path, String goal, Deadline deadline,
+            Parser<T> parser) {
         Map<Pool, IOException> failures = new LinkedHashMap<>();
         int first = preferred;
         try {
@@ -132,7 +135,7 @@ final class Servers {
                     if (failure instanceof Outage) {
                         failures.put(pool, failure);
                         String text = pool + " recently reported: " + failure.getMessage();
-                        lastReport = new Report(text, Deadline.after(REPORT_AGE));
+                        reports.put(name, new Report(text, Deadline.after(REPORT_AGE)));
                     } else {
                         failures.putIfAbsent(pool, failure);
                     }
@@ -153,7 +156,7 @@ final class Servers {
             throw interrupted();
         }
         throw new IdException.Unavailable("no server " + goal + " in time" + describe(failures)
-                + (isExplained(failures) ? "; try again" : explainTimeout()));
+                + (isExplained(failures) ? "; try again" : explainTimeout(name)));
     }
 
     /** Returns whether more than {@code nanos} are left, after any extension of the deadline. */
@@ -165,9 +168,9 @@ final class Servers {
         return failures.values().stream().anyMatch(Outage.class::isInstance);
     }
 
-    /** Returns the end of the message for a timeout, with what a server has recently reported. */
-    String explainTimeout() {
-        Report report = lastReport;
+    /** Returns the end of the message for a timeout, with any recent report on this sequence. */
+    String explainTimeout(String name) {
+        Report report = reports.get(name);
         boolean recent = report != null && report.expiry().nanosLeft() > 0;
         return (recent ? " (" + report.text() + ")" : "") + "; check the servers, then try again";
     }

@@ -61,7 +61,8 @@ class ServersTest {
             try (var client = new RemoteClient(settings)) {
                 Servers servers = new Servers(settings, client);
                 servers.allocate("a", null, 1, Deadline.after(PATIENT));
-                assertTrue(servers.explainTimeout().contains("waiting for the disks"));
+                assertTrue(servers.explainTimeout("a").contains("waiting for the disks"));
+                assertFalse(servers.explainTimeout("b").contains("waiting for the disks"));
             }
             assertTrue(server.received.stream()
                     .anyMatch(line -> line.matches("Lseq-Timeout-Ms: [0-9]{5,6}")));
