@@ -19,6 +19,10 @@ use crate::runtime::{Backoff, boxed, halfway_to};
 use crate::store::{Hearing, Partition, Reply, Row, Signs, StoreError, Swapped};
 use crate::values::{Definition, Headroom};
 
+/// The longest wait for another client's second creation write. A long timeout must not delay the
+/// report of a lost row.
+const MAX_CREATION_TIME: Duration = Duration::from_secs(5);
+
 /// Who has won the race to write a creation record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Creator {
@@ -35,7 +39,7 @@ impl Protocol {
     #[boxed]
     pub(crate) async fn find(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut backoff = Backoff::default();
-        let missing_row_deadline = halfway_to(deadline);
+        let missing_row_deadline = halfway_to(deadline).min(Instant::now() + MAX_CREATION_TIME);
         let creation_grace = creation_grace(deadline);
         let mut may_lag = self.asks_all_replicas();
 
@@ -365,5 +369,5 @@ impl Protocol {
 /// suggests a slow store, so it extends this wait too.
 pub(crate) fn creation_grace(deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(Instant::now());
-    Instant::now() + Duration::from_millis(500).max(left / 20).min(left / 2)
+    Instant::now() + Duration::from_millis(500).max(left / 20).min(left / 2).min(MAX_CREATION_TIME)
 }

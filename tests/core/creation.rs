@@ -24,6 +24,18 @@ async fn s6_a_sequence_that_lost_its_row_is_not_recreated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s6_a_long_timeout_does_not_delay_the_report_of_a_lost_row() {
+    let store = FaultyStore::new();
+    tens(&store.handle()).await.unwrap();
+    store.memory.tamper(&orders(), None);
+
+    let began = Instant::now();
+    let open = open_sequence(&store.handle(), orders()).timeout(Duration::from_secs(3600));
+    assert_eq!(stop_cause(open.await), StopCause::Missing);
+    assert_eq!(began.elapsed().as_secs(), 5);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s6_only_recreate_restores_a_missing_row_and_old_clients_stop() {
     let store = FaultyStore::new();
     let old = tens(&store.handle()).await.unwrap();

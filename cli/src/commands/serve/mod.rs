@@ -110,7 +110,7 @@ fn create_watermark_directory(connection: &Connection) {
 
 /// Creates the sequences that do not exist, with one wait for the disks.
 fn create(connection: &Connection, names: &[SequenceName]) -> Result<(), Error> {
-    // Confirming that a row is missing takes half of the timeout, so each name gets its own.
+    // Confirming that a row is missing can take half of the timeout, so each name gets its own.
     let catalog = Catalog::new(&connection.store).timeout(connection.timeout());
     let creation =
         Creation { definition: Definition::default(), is_per_key: false, may_exist: false };
