@@ -9,8 +9,9 @@ use tokio::time::Instant;
 
 use super::Catalog;
 use super::disk::{await_sync, log_wait, not_on_disk};
+use super::protection::read_protection;
 use crate::error::Error;
-use crate::evidence::Access;
+use crate::evidence::{Access, Declaration};
 use crate::protocol::headroom::Need;
 use crate::protocol::protection::{Caller, DiskWatch};
 use crate::runtime::boxed;
@@ -127,6 +128,21 @@ impl Admission {
             return Ok(());
         }
         await_sync(&self.catalog, self.entered).await
+    }
+
+    /// Like [`leave`](Self::leave), but does not wait if the protection is `off`. A crash can then
+    /// undo any write, including the creation of the sequence.
+    pub(super) async fn leave_unless_off(&self, names: Vec<SequenceName>) -> Result<(), Error> {
+        if self.is_off().await { Ok(()) } else { self.leave(names).await }
+    }
+
+    /// Returns whether an operator has chosen `off`, and has not changed that before this call. A
+    /// later change waits for the disks itself.
+    async fn is_off(&self) -> bool {
+        let locations = self.catalog.store.locations();
+        locations.has_nodes()
+            && locations.declaration() == Declaration::Off
+            && matches!(read_protection(&self.catalog).await, Ok(Some(Declaration::Off)))
     }
 
     /// Reads the row of a sequence, does what [`DiskWatch::await_room`] does, and returns the row.

@@ -25,7 +25,7 @@ pub(super) async fn alter(catalog: &Catalog, alteration: &Alteration) -> Result<
     clones::check_original(catalog).await?;
     let admission = admission::enter_if_declared(catalog).await?;
     let definition = apply(catalog, alteration).await?;
-    admission.leave(vec![alteration.name.clone()]).await?;
+    admission.leave_unless_off(vec![alteration.name.clone()]).await?;
     Ok(definition)
 }
 
@@ -55,7 +55,7 @@ pub async fn alter_all(
         .run_until_failure(alterations, |catalog, it| async move { apply(&catalog, it).await })
         .await;
     if altered.results.iter().flatten().any(Result::is_ok) {
-        admission.leave(alterations.iter().map(|it| it.name.clone()).collect()).await?;
+        admission.leave_unless_off(alterations.iter().map(|it| it.name.clone()).collect()).await?;
     }
     Ok(altered)
 }

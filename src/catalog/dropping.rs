@@ -45,7 +45,7 @@ pub(super) async fn drop_sequence(
 
     // An earlier drop may have been interrupted while it waited.
     if dropped.is_ok() || dropped.as_ref().is_err_and(Error::is_dropped) {
-        admission.leave(Vec::new()).await?;
+        admission.leave_unless_off(Vec::new()).await?;
     }
     dropped
 }

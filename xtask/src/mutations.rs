@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 198] = [
+const MUTATIONS: [(&str, CaughtBy); 199] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("ceiling-advance-before-sync", CaughtBy::RuleTests),
@@ -80,6 +80,7 @@ const MUTATIONS: [(&str, CaughtBy); 198] = [
     ("copy-read-by-original", CaughtBy::RuleTests),
     ("copy-skip-kept-on-host", CaughtBy::RuleTests),
     ("copy-source-unread", CaughtBy::RuleTests),
+    ("crash-change-unsynced", CaughtBy::RuleTests),
     ("crash-creation-unsynced", CaughtBy::CrashSimulation),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
     ("crash-declaration-unsynced", CaughtBy::RuleTests),
