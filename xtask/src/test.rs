@@ -124,9 +124,10 @@ const LONG: [Suite; 10] = [
     Suite::Long,
 ];
 
-/// These run during `Clients`, which leaves processor time unused and never waits for Cargo's lock.
-/// They need no server, and do not depend on timing.
-const BESIDE_CLIENTS: [Suite; 2] = [Suite::Lints, Suite::Simulation];
+/// The second suite of each pair runs during the first, which leaves processor time unused and does
+/// not wait for the same lock of Cargo. It needs no server, and does not depend on timing.
+const PAIRS: [(Suite, Suite); 2] =
+    [(Suite::Clients, Suite::Lints), (Suite::Crashes, Suite::Simulation)];
 
 impl Suite {
     /// Returns the suite's name on the command line.
@@ -177,16 +178,19 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         cargo::build_tests()?;
     }
 
-    let mut beside_clients = Vec::new();
-    if suites.contains(&Suite::Clients) && Suite::Clients.skip_reason(options).is_none() {
-        (beside_clients, suites) =
-            suites.into_iter().partition(|suite| BESIDE_CLIENTS.contains(suite));
-    }
+    let mut pairs = PAIRS.to_vec();
+    pairs.retain(|(first, second)| {
+        suites.contains(first) && suites.contains(second) && first.skip_reason(options).is_none()
+    });
+    suites.retain(|suite| pairs.iter().all(|(_, second)| second != suite));
 
     let mut runner = Runner::new(options)?;
     for suite in suites {
-        if suite == Suite::Clients {
-            let background = || Runner::new(options)?.run_all(&beside_clients);
+        if let Some(&(_, second)) = pairs.iter().find(|(first, _)| *first == suite) {
+            let background = || {
+                let mut runner = Runner::new(options)?;
+                runner.run(second).map(|()| runner.report)
+            };
             let report = run_beside(background, || runner.run(suite))?;
             runner.report.passed.extend(report.passed);
             runner.report.skipped.extend(report.skipped);
@@ -229,13 +233,6 @@ impl<'a> Runner<'a> {
     fn new(options: &'a Options) -> anyhow::Result<Self> {
         let cluster = cluster::Guard::new(&options.cluster, options.keep)?;
         Ok(Self { options, cluster, report: Report::default() })
-    }
-
-    fn run_all(mut self, suites: &[Suite]) -> anyhow::Result<Report> {
-        for suite in suites {
-            self.run(*suite)?;
-        }
-        Ok(self.report)
     }
 
     /// Runs or skips a suite, and adds it to the report.
