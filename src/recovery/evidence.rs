@@ -398,7 +398,7 @@ async fn read(
 
     let observations = observations(&applicable, evidence.record.as_ref(), options);
     let mut evidence =
-        Evidence { row, creation, watermarks, observations, ceiling, applicable, ..evidence };
+        Evidence { row, watermarks, observations, creation, ceiling, applicable, ..evidence };
     add_move(catalog, &mut evidence, options).await?;
 
     evidence.declaration = catalog.store.declaration();

@@ -72,7 +72,7 @@ async fn read_keys(
     on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
 ) -> ReadResult<(ScanSummary, Counters)> {
     let failed = |error: Error| Unreadable::because("cannot read the keys", &error);
-    let evidence = read_evidence(&catalog, sequence).await.map_err(failed)?;
+    let evidence = read_evidence(catalog, sequence).await.map_err(failed)?;
     let definition = evidence.definition.filter(|_| evidence.is_per_key);
     let definition = definition
         .ok_or_else(|| Unreadable::new(format!("found no per-key sequence `{sequence}`")))?;

@@ -105,12 +105,12 @@ fn facts(words: &str) -> Facts {
         facts.margins.entries.extend(entry);
 
         let selection = if word.ends_with('!') { Selection::Named } else { others };
-        facts.sequences.insert(name.clone(), Examined { selection, evidence: Ok(evidence(name)) });
+        facts.sequences.insert(name.clone(), Examined { selection, evidence: Ok(evidence(&name)) });
     }
     facts
 }
 
-fn evidence(name: SequenceName) -> Evidence {
+fn evidence(name: &SequenceName) -> Evidence {
     let mut evidence = Evidence::new(name.clone(), Supplied::default());
     let is = |word| name.as_str().contains(word);
     let definition = Definition::builder().strict(is("strict")).build().unwrap();
