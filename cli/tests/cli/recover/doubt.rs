@@ -52,7 +52,8 @@ fn real_time_later_run_finishes_a_recovery_whose_proof_is_gone() {
         break_writes(&env, "refunds");
         assert!(!env.output(&on("a", "recover --execute --timeout 2s")).status.success());
         env.execute("DROP TRIGGER fail");
-        env.fails(1, "it has lost writes", &on("a", "backup ids.jsonl"));
+        let backup = env.run(&on("a", "backup ids.jsonl"));
+        assert!(backup.contains("`refunds` is saved as stopped"), "{backup}");
         env.ok(&on("a", &continuing(&env, command)));
         assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_000_501, 1_000_000_001));
     }
