@@ -11,7 +11,7 @@ use crate::{cargo, exec};
 const SQL_SERVERS: [&str; 4] = ["postgresql", "postgres", "mariadb", "mysql"];
 
 /// Name fragments of the cluster tests that the gate leaves out. Each comment says what it keeps.
-const FURTHER_CASES: [&str; 25] = [
+const FURTHER_CASES: [&str; 29] = [
     // `doctor` on a healthy cluster, and after third-party writes, lost writes and a missed repair.
     "doctor::advice::",
     "doctor::per_key::",
@@ -31,6 +31,11 @@ const FURTHER_CASES: [&str; 25] = [
     // Recoveries with a complete scan, with a failed one and without one.
     "recover::data::live_independent_store_replaces_the_scan",
     "recover::data::live_narrow_column",
+    // A table that is continued in a healthy store, and one after a restore.
+    "recover::data::live_a_failed_scan_of_a_new_table",
+    "recover::data::live_an_empty_table",
+    "recover::data::live_continuing_a_table_after_create",
+    "recover::data::live_starting_a_sequence_reads_only",
     // One benchmark, one explanation of gaps and one example.
     "live_per_key_bench",
     "live_explain_table_is_optional",
