@@ -73,12 +73,12 @@ impl Facts {
     }
 }
 
-/// Returns whether a backup shows a sequence as stopped, and its row shows no recovery since.
+/// Returns whether a backup shows a sequence as stopped, and its row has not passed the saved value.
+/// Another identity proves no recovery, because a client may have created the sequence again.
 fn is_as_stopped_in_backup(evidence: &Evidence) -> bool {
     evidence.supplied.saved.iter().filter(|saved| saved.is_stopped).any(|saved| {
         evidence.row.is_none_or(|row| {
-            let has_moved = row.definition().is_beyond(row.timestamp.value, saved.value);
-            row.created == saved.created && (row.is_per_key() || !has_moved)
+            row.is_per_key() || !saved.definition.is_beyond(row.timestamp.value, saved.value)
         })
     })
 }

@@ -18,7 +18,7 @@ const ID: Uuid = Uuid::from_u128(7);
 ///
 /// A sequence's name says what is known of it; see [`evidence`]. One that the operator has named
 /// ends in `!`. Its row is at 100 or unused, and any loss reaches 150.
-const CASES: [(&str, &str, &str); 25] = [
+const CASES: [(&str, &str, &str); 27] = [
     // Nothing shows a restore, and a scan cannot rule one out.
     ("healthy", "", "unanswered"),
     ("healthy-scanned", "", "unanswered"),
@@ -35,6 +35,8 @@ const CASES: [(&str, &str, &str); 25] = [
     ("healthy stopped", "", "shown, advance 1000000100"),
     ("healthy stopped!", "margin", "-, advance 105"),
     ("healthy saved-as-stopped", "complete", "keep 100, advance 1000000100"),
+    ("saved-and-created-again", "complete", "advance 1000000100"),
+    ("saved-and-passed", "complete", "keep 100"),
     // A run that continues another adds no second margin, unless there is a new loss.
     ("UNFINISHED moved waiting", "incomplete", "keep 100, advance 1000000100"),
     ("UNFINISHED moved waiting", "complete", "keep 100, advance 1000000100"),
@@ -129,12 +131,9 @@ fn evidence(name: &SequenceName) -> Evidence {
         evidence.add(vec![Ok(ScannedColumn { name: "id".to_owned(), column_type, furthest })]);
     }
     if is("saved") {
-        let saved = SavedSequence::new(value, definition, false);
-        evidence.supplied.saved.push(SavedSequence {
-            is_stopped: true,
-            created: Some(ID),
-            ..saved
-        });
+        let saved = SavedSequence::new(if is("passed") { 50 } else { value }, definition, false);
+        let created = Some(if is("again") { Uuid::max() } else { ID });
+        evidence.supplied.saved.push(SavedSequence { is_stopped: true, created, ..saved });
     }
     evidence
 }
