@@ -14,6 +14,10 @@ use crate::store::StoreError;
 /// A failure that follows another one within this time is part of the same outage in the log.
 const SAME_OUTAGE: Duration = Duration::from_secs(60);
 
+/// A call that has waited out an outage may reach its deadline just after the end. A transient
+/// failure within this time therefore starts no new outage.
+const AFTER_OUTAGE: Duration = Duration::from_secs(1);
+
 /// Tracks whether one client's requests to the store are failing.
 #[derive(Debug)]
 pub(crate) struct OutageTracker {
@@ -21,6 +25,8 @@ pub(crate) struct OutageTracker {
     current: Mutex<Option<Box<Outage>>>,
     /// Whether this client has logged the start of the current outage.
     has_logged: AtomicBool,
+    /// When this client last logged the end of an outage.
+    ended: Mutex<Option<Instant>>,
     latest_failure: LatestFailure,
 }
 
@@ -51,12 +57,21 @@ impl Protocol {
 
 impl OutageTracker {
     pub(super) fn new(latest_failure: LatestFailure) -> Self {
-        Self { current: Mutex::default(), has_logged: AtomicBool::new(false), latest_failure }
+        Self {
+            current: Mutex::default(),
+            has_logged: AtomicBool::new(false),
+            ended: Mutex::default(),
+            latest_failure,
+        }
     }
 
     /// Records a failed request, and logs it if it starts an outage. Only one client of a handle
     /// does that, because a server can have thousands.
     pub(crate) fn failed(&self, cause: &StoreError, state: &SequenceState) {
+        if cause.is_transient() && lock(&self.ended).is_some_and(|at| at.elapsed() < AFTER_OUTAGE) {
+            return;
+        }
+
         let is_first = {
             let mut current = lock(&self.current);
             let last = Instant::now();
@@ -93,6 +108,7 @@ impl OutageTracker {
             && self.has_logged.swap(false, Ordering::Relaxed)
         {
             *lock(&self.latest_failure) = None;
+            *lock(&self.ended) = Some(Instant::now());
             let SequenceState { sequence, location, .. } = state;
             let location = outage.cause.watermark_place().unwrap_or(location);
             let lasted = outage.since.elapsed().as_millis();

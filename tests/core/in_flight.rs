@@ -267,6 +267,25 @@ async fn s13_an_outage_is_logged_once_at_its_start_and_end() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s13_a_failure_just_after_an_outage_starts_another_only_if_it_lasts() {
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    let (store, sequence) = opened().await;
+    let outages = || log.text().matches("does not answer as it should").count();
+    store.set_unavailable(true);
+    sequence.next_id().await.unwrap_err();
+    store.set_unavailable(false);
+    sequence.next_id().await.unwrap();
+
+    store.set_unavailable(true);
+    let call = || sequence.reserve(100);
+    tokio::time::timeout(Duration::from_millis(500), call()).await.unwrap_err();
+    assert_eq!(outages(), 1, "{}", log.text());
+    call().await.unwrap_err();
+    assert_eq!(outages(), 2, "{}", log.text());
+}
+
+#[tokio::test(start_paused = true)]
 async fn s13_each_outage_is_logged_once_for_all_sequences_of_a_handle() {
     let log = SharedBuffer::default();
     let _guard = log.listen();
