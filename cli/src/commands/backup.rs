@@ -108,11 +108,7 @@ impl Saved {
         // The backup may outlive the other evidence, so it takes the furthest value of all.
         let mut info = admin::inspect(&catalog, &evidence.name).await?;
         info.rollback = None;
-        for seen in evidence.contradictions() {
-            let ascends = info.definition.increment_by() > 0;
-            let value = &mut info.timestamp.value;
-            *value = if ascends { seen.value.max(*value) } else { seen.value.min(*value) };
-        }
+        info.timestamp.value = evidence.furthest_value().unwrap_or(info.timestamp.value);
         Ok(Self { info, moved_to, is_stopped })
     }
 }

@@ -149,7 +149,8 @@ impl Margins {
         let (with_loss, others): (Vec<_>, Vec<_>) = in_doubt.partition(|it| it.shows_loss());
         for group in [others, with_loss] {
             let opened = Batch::new(catalog).try_run(group, |catalog, sequence| async move {
-                let (catalog, name) = (catalog.for_recovery(), &sequence.name);
+                let catalog = catalog.for_recovery();
+                let name = &sequence.name;
                 let plan = sequence.plan.as_ref().ok();
                 let instances = plan.map(|plan| plan.evidence.instances());
                 let opened = catalog.with_journal(|journal| {

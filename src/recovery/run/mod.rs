@@ -167,10 +167,11 @@ impl<I: Input> RecoveryRun<I> {
         self.decision.is_unanswered
     }
 
-    /// Returns whether the run recovers stopped sequences, but cannot rule out that the others were
-    /// restored.
-    pub fn leaves_others_unproven(&self) -> bool {
-        self.decision.sequences.iter().any(|sequence| sequence.part == Part::Shown)
+    /// Returns the sequences that the run leaves alone while it recovers stopped ones, although
+    /// they may have been restored.
+    pub fn unproven(&self) -> impl Iterator<Item = &SequenceName> {
+        let shown = self.decision.sequences.iter().filter(|it| it.part == Part::Shown);
+        shown.map(|sequence| &sequence.name)
     }
 
     /// Returns whether the run has found no loss, and each of its sequences continues a table.

@@ -80,7 +80,8 @@ impl<I: Input> RecoveryRun<I> {
         {
             let margins = &facts.margins;
             let outcomes = batch.run(&mut group, |catalog, (keys, sequence)| {
-                let (keys, mut on_progress) = (keys.as_deref_mut(), input.progress());
+                let keys = keys.as_deref_mut();
+                let mut on_progress = input.progress();
                 async move { step.take(&catalog, sequence, keys, margins, &mut on_progress).await }
             });
             let outcomes = outcomes.await;

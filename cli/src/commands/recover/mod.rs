@@ -16,7 +16,7 @@ mod unfinished;
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::__private::recovery::{Concern, Evidence, Plan, RecoveryRun};
+use lamport_seq::__private::recovery::{Evidence, Plan, RecoveryRun};
 use lamport_seq::recovery::{Action, Source};
 use lamport_seq::store::StoreError;
 use lamport_seq::{Error, Key, SequenceName};
@@ -149,7 +149,8 @@ impl Run<'_> {
             match error {
                 // The sequences that have failed were reported above, and `finish` counts them.
                 _ if failures > 0 => {}
-                Error::RecoveryBlocked { sequence, .. } if self.is_unproven(&sequence) => {}
+                Error::RecoveryBlocked { sequence, .. }
+                    if self.recovery.unproven().any(|name| *name == sequence) => {}
                 Error::Refused { source, .. } => return Err(self.refusal(source).into()),
                 error => return Err(lost_writes::refusal("finish recovering", error)),
             }
@@ -173,14 +174,6 @@ impl Run<'_> {
     fn has_failed(&self, name: &SequenceName, plan: &Plan) -> bool {
         let is_refused = plan.action == Action::Skip && self.names.contains(name);
         !plan.blockers.is_empty() || (is_refused && !self.args.publish)
-    }
-
-    /// Returns whether the run leaves a sequence alone, although it may have been restored.
-    fn is_unproven(&self, name: &SequenceName) -> bool {
-        let is_warned = |plan: &Plan| {
-            plan.warnings.iter().any(|warning| matches!(warning, Concern::MayBeRestored))
-        };
-        self.any(|plan| plan.evidence.name == *name && is_warned(plan))
     }
 
     fn refusal(&self, error: StoreError) -> Failure {

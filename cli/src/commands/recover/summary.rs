@@ -65,7 +65,7 @@ impl Run<'_> {
             let message = format!("{failures} of {total} sequences cannot be {verb}");
             return Err(Failure::new(exit, message).hint(self.retry_hint()).into());
         }
-        if recovery.leaves_others_unproven() {
+        if recovery.unproven().next().is_some() {
             return Err(self.ask_about_others().into());
         }
         if args.publish {
@@ -105,7 +105,8 @@ impl Run<'_> {
 
     /// Ends a run for stopped sequences that has also examined sequences in service.
     fn ask_about_others(&self) -> Failure {
-        let message = "the other sequences show no lost writes, but a restore can erase all evidence of itself";
+        let message = "the other sequences show no lost writes, but a restore can erase all \
+                       evidence of itself";
         let if_intact = if self.args.execute {
             "the stopped sequences are recovered, and nothing more is needed"
         } else {

@@ -188,7 +188,8 @@ impl Operator {
             }
         }
 
-        let (snapshot, host) = (self.copy_store()?, self.any_host());
+        let snapshot = self.copy_store()?;
+        let host = self.any_host();
         let used =
             self.run_once(host, sequence_of(counter), &format!("alloc {counter} --range"))?;
         if let Ok(range) = used {
