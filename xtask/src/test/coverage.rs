@@ -1,57 +1,17 @@
 //! Chooses the tests of a suite that the gate runs. It keeps one case of every kind.
 
+mod further_cases;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use anyhow::ensure;
 
+use self::further_cases::FURTHER_CASES;
 use crate::{cargo, exec};
 
 /// The words that name a SQL server in the name of a test.
 const SQL_SERVERS: [&str; 4] = ["postgresql", "postgres", "mariadb", "mysql"];
-
-/// Name fragments of the cluster tests that the gate leaves out. Each comment says what it keeps.
-const FURTHER_CASES: [&str; 29] = [
-    // `doctor` on a healthy cluster, and after third-party writes, lost writes and a missed repair.
-    "doctor::advice::",
-    "doctor::per_key::",
-    "doctor::tombstones::",
-    "live_doctor_covers_all_sequences",
-    "live_doctor_does_not_report_in_flight_writes",
-    "live_doctor_scans_columns_in_another_keyspace",
-    // `doctor` on a keyspace that is not durable, and on rows that were written by hand.
-    "doctor::misconfigured::live_cassandra_only",
-    "live_doctor_fixes_a_single_replica",
-    "live_doctor_fixes_rows",
-    // The hints for a column that is ahead, a plain write and an unprotected cluster.
-    "hints::live_future_write",
-    "hints::live_plain_write_to_key",
-    "hints::live_skipped_sequences",
-    "hints::stock_unsafe_keys",
-    // Recoveries with a complete scan, with a failed one and without one.
-    "recover::data::live_independent_store_replaces_the_scan",
-    "recover::data::live_narrow_column",
-    // A table that is continued in a healthy store, and one after a restore.
-    "recover::data::live_a_failed_scan_of_a_new_table",
-    "recover::data::live_an_empty_table",
-    "recover::data::live_continuing_a_table_after_create",
-    "recover::data::live_starting_a_sequence_reads_only",
-    // One benchmark, one explanation of gaps and one example.
-    "live_per_key_bench",
-    "live_explain_table_is_optional",
-    "live_existing_session_example",
-    "live_on_duty_example",
-    // A paused node at the start of a client and during its calls.
-    "s13_paused_node_does_not_block_statement_preparation",
-    "s13_quorum_reads_do_not_wait",
-    // `lseq status` and `lseq init` on a store with ceilings.
-    "headroom::stock_alloc_waits",
-    // The restore of a real snapshot.
-    "stock_row_set_back",
-    "stock_files_snapshot_restore",
-    // A power loss with `skip-ahead`, and one with a watermark store.
-    "stock_files_crash_reissues_no_id",
-];
 
 /// How much of a suite runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +30,7 @@ impl Coverage {
         let list = exec::capture(&mut list, cargo::BUILD_TIMEOUT)?;
 
         for case in FURTHER_CASES {
-            ensure!(list.contains(case), "no test matches `{case}`; update {}", file!());
+            ensure!(list.contains(case), "no test matches `{case}`; update FURTHER_CASES");
         }
         self.select(&list, filter, excluded)
     }
@@ -85,7 +45,7 @@ impl Coverage {
             .collect();
 
         if self == Self::Short {
-            names.retain(|name| !contains_any(name, &FURTHER_CASES));
+            names.retain(|name| !contains_any(name, FURTHER_CASES));
             names = one_server_each(names);
         }
 

@@ -19,7 +19,7 @@ pub(crate) const XTASK: &str = "LSEQ_TEST_XTASK";
 pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sources_", "secured"];
 /// Each test creates tables, and a schema change takes longer with every table in the cluster. After
 /// about this many tests, starting a new cluster is faster than going on.
-const TESTS_PER_CLUSTER: usize = 30;
+const TESTS_PER_CLUSTER: usize = 35;
 /// The tests on one default node that may stop it, or change its files.
 const STOCK_FILES: &str = "::stock_files_";
 /// The tests of the `crashes` suite that the gate runs on three nodes.
