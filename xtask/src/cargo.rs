@@ -12,22 +12,6 @@ pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_mins(30);
 /// The profile with release optimizations and a shorter build.
 pub(crate) const OPTIMIZED: &str = "ci";
 
-/// The packages, features and tests of the optimized build that the test suites share. It leaves
-/// out `lseq bench` and `lseq migrate`, which take long to compile.
-const OPTIMIZED_BUILD: [&str; 11] = [
-    "--locked",
-    "--profile",
-    OPTIMIZED,
-    "--package=lamport-seq",
-    "--package=lamport-seq-cli",
-    "--package=lamport-seq-simulate",
-    "--no-default-features",
-    "--features=lamport-seq-cli/serve,lamport-seq-cli/tls",
-    "--test=core",
-    "--test=history",
-    "--test=simulate",
-];
-
 /// Returns a Cargo command that runs in the workspace root.
 pub(crate) fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -46,23 +30,24 @@ pub(crate) fn build_tests() -> anyhow::Result<()> {
     exec::run(test().arg("--no-run"), BUILD_TIMEOUT)
 }
 
-/// Builds `lseq`, the simulator and [`optimized_tests`] together, so that each dependency is
-/// compiled once. Returns the path of the binary `name`.
+/// Builds `lseq` and the simulator together, so that the library is compiled once. Returns the path
+/// of the binary `name`.
 pub(crate) fn build_optimized(name: &str) -> anyhow::Result<PathBuf> {
     exec::run(&mut optimized_build(), BUILD_TIMEOUT).map(|()| program(OPTIMIZED, name))
 }
 
-/// Returns the command of [`build_optimized`].
+/// Returns the command of [`build_optimized`]. It leaves out `lseq bench` and `lseq migrate`, which
+/// take long to compile.
 pub(crate) fn optimized_build() -> Command {
-    let mut build = command(&["build", "--bin=lseq", "--bin=lamport-seq-simulate"]);
-    build.args(OPTIMIZED_BUILD);
+    let mut build = command(&["build", "--locked", "--profile", OPTIMIZED]);
+    build.args(["--package=lamport-seq-cli", "--bin=lseq"]);
+    build.args(["--package=lamport-seq-simulate", "--bin=lamport-seq-simulate"]);
+    build.args(["--no-default-features", "--features=lamport-seq-cli/serve,lamport-seq-cli/tls"]);
     build
 }
 
 /// Returns a command that runs the model checker on optimized code.
 pub(crate) fn model_tests() -> Command {
-    // The model does not depend on the library. In the shared build, selecting its unit tests would
-    // also select those of the library and the CLI.
     command(&["test", "--locked", "--tests", "--profile", OPTIMIZED, "--package=lamport-seq-model"])
 }
 
@@ -75,15 +60,6 @@ pub(crate) fn prebuild() -> anyhow::Result<()> {
     rustix::process::setpriority_process(None, 19)?;
     exec::run(optimized_build().arg("--quiet"), 3 * BUILD_TIMEOUT)?;
     exec::run(model_tests().args(["--quiet", "--no-run"]), 3 * BUILD_TIMEOUT)
-}
-
-/// Returns a command that runs the tests of the safety rules, the history checker and the
-/// simulations on optimized code.
-pub(crate) fn optimized_tests() -> Command {
-    let mut command = command(&["test", "--no-fail-fast"]);
-    // The tests of the examples would start another build.
-    command.args(OPTIMIZED_BUILD).args(["--", "--skip", "examples::"]);
-    command
 }
 
 /// Builds `lseq` with `profile` and returns its path.

@@ -66,7 +66,7 @@ enum Suite {
     Lints,
     /// Builds of single features
     Features,
-    /// The tests of the safety rules, the history checker and `lseq alloc`, on optimized code
+    /// The tests of `lseq alloc` and of concurrent commands, on optimized code
     Optimized,
     /// All workspace tests and the simulation with new seeds, which needs another optimized build
     OptimizedAll,
@@ -124,10 +124,9 @@ const LONG: [Suite; 10] = [
     Suite::Long,
 ];
 
-/// The second suite of each pair runs during the first, which leaves processor time unused and does
-/// not wait for the same lock of Cargo. It needs no server, and does not depend on timing.
-const PAIRS: [(Suite, Suite); 2] =
-    [(Suite::Clients, Suite::Lints), (Suite::Crashes, Suite::Simulation)];
+/// These suites use the processor time that the others leave. They need no server, do not depend on
+/// timing, and do not hold Cargo's lock on the build of the tests.
+const BACKGROUND: [Suite; 2] = [Suite::Simulation, Suite::Lints];
 
 impl Suite {
     /// Returns the suite's name on the command line.
@@ -178,37 +177,30 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         cargo::build_tests()?;
     }
 
-    let mut pairs = PAIRS.to_vec();
-    pairs.retain(|(first, second)| {
-        suites.contains(first) && suites.contains(second) && first.skip_reason(options).is_none()
-    });
-    suites.retain(|suite| pairs.iter().all(|(_, second)| second != suite));
+    let (mut background, foreground): (Vec<_>, Vec<_>) =
+        suites.into_iter().partition(|suite| BACKGROUND.contains(suite));
+    // The simulation comes first, because later suites need its optimized build.
+    background.sort_by_key(|suite| *suite != Suite::Simulation);
 
-    let mut runner = Runner::new(options)?;
-    for suite in suites {
-        if let Some(&(_, second)) = pairs.iter().find(|(first, _)| *first == suite) {
-            let background = || {
-                let mut runner = Runner::new(options)?;
-                runner.run(second).map(|()| runner.report)
-            };
-            let report = run_beside(background, || runner.run(suite))?;
-            runner.report.passed.extend(report.passed);
-            runner.report.skipped.extend(report.skipped);
-        } else {
-            runner.run(suite)?;
-        }
-    }
-
-    runner.cluster.release();
-    out::result(format_args!("\n{}", runner.report.line()));
+    let (second, mut report) =
+        run_beside(|| run_suites(options, &background), || run_suites(options, &foreground))?;
+    report.passed.extend(second.passed);
+    report.skipped.extend(second.skipped);
+    out::result(format_args!("\n{}", report.line()));
     Ok(())
+}
+
+fn run_suites(options: &Options, suites: &[Suite]) -> anyhow::Result<Report> {
+    let mut runner = Runner::new(options)?;
+    suites.iter().try_for_each(|suite| runner.run(*suite))?;
+    Ok(runner.report)
 }
 
 /// Calls `foreground`, and meanwhile `background` at the lowest priority. Fails if either does.
 fn run_beside<T: Send>(
     background: impl FnOnce() -> anyhow::Result<T> + Send,
-    foreground: impl FnOnce() -> anyhow::Result<()>,
-) -> anyhow::Result<T> {
+    foreground: impl FnOnce() -> anyhow::Result<T>,
+) -> anyhow::Result<(T, T)> {
     thread::scope(|scope| {
         let background = scope.spawn(|| {
             // On Linux, this affects only the current thread and the processes that it starts.
@@ -217,8 +209,8 @@ fn run_beside<T: Send>(
             }
             background()
         });
-        foreground()?;
-        background.join().unwrap_or_else(|panic| resume_unwind(panic))
+        let result = foreground()?;
+        Ok((background.join().unwrap_or_else(|panic| resume_unwind(panic))?, result))
     })
 }
 
@@ -307,14 +299,14 @@ fn sources(coverage: Coverage) -> anyhow::Result<usize> {
     step::run_tests(named_tests(&names, 4).envs(databases.variables.clone()))
 }
 
-/// Tests the optimized library and `lseq`, because a compiler bug can make them issue duplicates.
+/// Tests the optimized `lseq`, because a compiler bug can make it issue duplicates.
 /// See "Compiler bugs" in verification/README.md.
 fn optimized() -> anyhow::Result<usize> {
     let lseq = cargo::build_optimized("lseq")?;
     // These tests only start `lseq`, so their debug build suffices.
     let mut cli = cargo::test();
     cli.args(["--test=cli", "--", "--include-ignored", "alloc::", "concurrency::"]);
-    Ok(step::run_tests(cli.env(BINARY, lseq))? + step::run_tests(&mut cargo::optimized_tests())?)
+    step::run_tests(cli.env(BINARY, lseq))
 }
 
 /// Runs all tests on optimized code. Unlike the gate, this draws seeds that differ on every run.
@@ -338,8 +330,10 @@ fn optimized_all() -> anyhow::Result<usize> {
 
 /// Checks the model, and simulates fixed seeds. Returns the number of seeds.
 fn simulate(coverage: Coverage) -> anyhow::Result<usize> {
+    // In the background, the build can take longer than `cargo::build_optimized` allows.
+    step::run(&mut cargo::optimized_build())?;
     step::run_tests(&mut cargo::model_tests())?;
-    let simulator = cargo::build_optimized("lamport-seq-simulate")?;
+    let simulator = cargo::program(cargo::OPTIMIZED, "lamport-seq-simulate");
 
     let mut total = 0;
     // Each seed of the default scenario also runs that of `--rollbacks`.
@@ -381,7 +375,7 @@ mod tests {
     fn a_suite_in_the_background_is_reported_and_can_fail_the_run() {
         let priority = || rustix::process::getpriority_process(None).unwrap();
         let before = priority();
-        assert_eq!(run_beside(|| Ok(4), || Ok(())).unwrap(), 4);
+        assert_eq!(run_beside(|| Ok(4), || Ok(5)).unwrap(), (4, 5));
 
         let error = run_beside::<()>(|| anyhow::bail!("a warning"), || Ok(())).unwrap_err();
         assert_eq!(error.to_string(), "a warning");

@@ -1,6 +1,6 @@
 //! Static checks: Clippy, rustdoc, feature combinations and the fuzz targets.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::ensure;
@@ -17,17 +17,12 @@ const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];
 /// Runs Clippy and rustdoc on the workspace, and returns the number of checks.
 pub(super) fn run() -> anyhow::Result<usize> {
     step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
-    // The README's dependency line. In the workspace, other crates enable the `sqlite` feature.
-    step::run(&mut clippy(&["--package=lamport-seq", "--features=postgres"]))?;
-
-    // No test runs these, and they are built with other features than the workspace.
-    step::run(&mut clippy(&["--package=lamport-seq-bench", "--bench=hot_path"]))?;
     step::run(&mut fuzz_targets()?)?;
 
-    let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
+    let mut doc = command(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
-    no_rule_numbers(&cargo::target_dir().join("doc"))?;
-    Ok(6)
+    no_rule_numbers(&target_dir().join("doc"))?;
+    Ok(4)
 }
 
 /// Fails if the rendered documentation of a library cites a safety rule by its number, which means
@@ -74,7 +69,12 @@ fn rule_numbers(text: &str) -> impl Iterator<Item = &str> {
 
 /// Checks the builds that use other features than the workspace, and returns their count.
 pub(super) fn features() -> anyhow::Result<usize> {
-    let mut checks = vec![clippy(&["--package=lamport-seq-cli", "--no-default-features"])];
+    let mut checks = vec![
+        // The README's dependency line. In the workspace, other crates enable the `sqlite` feature.
+        clippy(&["--package=lamport-seq", "--features=postgres"]),
+        clippy(&["--package=lamport-seq-bench", "--bench=hot_path"]),
+        clippy(&["--package=lamport-seq-cli", "--no-default-features"]),
+    ];
     checks.extend(FEATURES.map(|feature| {
         clippy(&["--package=lamport-seq", "--no-default-features", "--features", feature])
     }));
@@ -88,17 +88,27 @@ fn fuzz_targets() -> anyhow::Result<Command> {
     let root = paths::workspace();
     let fuzz = root.join("verification/fuzz");
     std::fs::copy(root.join("Cargo.lock"), fuzz.join("Cargo.lock"))?;
-    let mut check = cargo::command(&["check", "--quiet", "--no-default-features"]);
+    let mut check = command(&["check", "--quiet", "--no-default-features"]);
     check.arg("--manifest-path").arg(fuzz.join("Cargo.toml"));
-    check.arg("--target-dir").arg(cargo::target_dir());
     check.env("RUSTC_WRAPPER", fuzz.join("rustc-wrapper"));
     Ok(check)
 }
 
 fn clippy(arguments: &[&str]) -> Command {
-    let mut command = cargo::command(&["clippy", "--quiet", "--locked"]);
-    command.args(arguments).args(["--", "-D", "warnings"]);
+    let mut clippy = command(&["clippy", "--quiet", "--locked"]);
+    clippy.args(arguments).args(["--", "-D", "warnings"]);
+    clippy
+}
+
+fn command(arguments: &[&str]) -> Command {
+    let mut command = cargo::command(arguments);
+    command.env("CARGO_TARGET_DIR", target_dir());
     command
+}
+
+/// Returns a directory for these checks alone. Cargo locks it, so sharing it would hold up the tests.
+fn target_dir() -> PathBuf {
+    cargo::target_dir().join("lints")
 }
 
 #[cfg(test)]
