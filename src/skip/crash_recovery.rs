@@ -90,7 +90,7 @@ impl SkipAhead {
         let Some(row) = loss.row.filter(|row| row.created == written.created) else {
             return Ok(false);
         };
-        let bound = self.guard.read_bound(Level::All, name, &row, deadline).await?;
+        let (bound, _) = self.guard.read_bound(Level::All, name, &row, deadline).await?;
         Ok(row.definition().is_beyond(written.timestamp.value, bound.limit(&row)))
     }
 }

@@ -39,27 +39,32 @@ impl Guard {
         Ok(known)
     }
 
-    /// Reads what bounds the IDs that the sequence of `row` has issued.
+    /// Reads what bounds the IDs that the sequence of `row` has issued. Also returns the whole
+    /// record of the ceiling, if clients have obeyed it.
     pub(in crate::skip) fn read_bound<'a>(
         &'a self,
         level: Level,
         name: &'a SequenceName,
         row: &'a Row,
         deadline: Instant,
-    ) -> StoreFuture<'a, Bound> {
+    ) -> StoreFuture<'a, (Bound, Option<Ceiling>)> {
         Box::pin(async move {
             // An operator's handle assumes `skip-ahead` before the store's clients have obeyed it.
             let journal = self.locations.journal(deadline);
             let declared = journal.read_declarations().await?.current();
             let conversion = declared.and_then(|entry| entry.choice.conversion());
             if conversion == Some(Conversion::NotBegun) && !journal.has_ceilings_table().await? {
-                return Ok(Bound::Unconverted(None));
+                return Ok((Bound::Unconverted(None), None));
             }
 
             let ceiling = self.read_ceiling_at(level, name, row, deadline).await?;
-            let value = ceiling.map(|ceiling| ceiling.value);
+            let value = ceiling.as_ref().map(|ceiling| ceiling.value);
             let is_converted = conversion == Some(Conversion::Finished);
-            Ok(if is_converted { Bound::Ceiling(value) } else { Bound::Unconverted(value) })
+            Ok(if is_converted {
+                (Bound::Ceiling(value), ceiling)
+            } else {
+                (Bound::Unconverted(value), None)
+            })
         })
     }
 

@@ -20,7 +20,7 @@ use crate::protocol::headroom::Need;
 use crate::protocol::pacing::Additions;
 use crate::protocol::{Followers, Position, publish};
 use crate::runtime::{TIMEOUT, deadline, lock};
-use crate::skip::guard::{KnownCeiling, TICK};
+use crate::skip::guard::TICK;
 use crate::store::{Level, Row};
 use crate::values::{Definition, SequenceName};
 
@@ -131,7 +131,7 @@ impl Worker {
         // The order matters. The ceiling follows the row, which may have moved under a raise. The
         // records follow the ceiling, which another client raises after it has written them.
         let read_bound = |until| self.guard.read_bound(Level::Quorum, name, &row, until);
-        let bound = self.catalog().retry(&read_bound).await?;
+        let (bound, ceiling) = self.catalog().retry(&read_bound).await?;
         let row = restore_bounds(operation, row, evidence, bound).await?;
         let recorded = self.recorded_target(name, &row, losses, heard).await?;
         if recorded.is_none() && self.are_restarts_recorded(losses).await? {
@@ -151,7 +151,10 @@ impl Worker {
             Decision::Keep => Work::Done(Outcome::Kept),
             Decision::Skip { target } if recorded.is_some() => Work::Move { row, target },
             Decision::Skip { target } => {
-                let target = self.grow(name, &row, bound, target, losses).await?;
+                // The restart may hide a restore. All clients must choose the same target, so this
+                // uses the time of the loss, and the ceiling from before any client's raise.
+                let target =
+                    ceiling.map_or(target, |it| grown_target(&row, &it, target, losses.at));
                 self.record_target(name, &row, target, losses).await?;
                 Work::Move { row, target }
             }
@@ -160,24 +163,6 @@ impl Worker {
                 Work::Done(Outcome::Refused(reason.to_owned()))
             }
         })
-    }
-
-    /// Returns a target beyond `target`, in case the restart hides a restore. It depends on the time
-    /// of the loss instead of the present, so that all clients choose the same one.
-    async fn grow(
-        &self,
-        name: &SequenceName,
-        row: &Row,
-        bound: Bound,
-        target: i64,
-        losses: &Losses,
-    ) -> Result<i64, Error> {
-        if matches!(bound, Bound::Unconverted(_)) {
-            return Ok(target);
-        }
-        let read = |until| Box::pin(self.guard.read_ceiling(losses.era, name, row, until)) as _;
-        let KnownCeiling { ceiling, .. } = self.catalog().retry(&read).await?;
-        Ok(ceiling.map_or(target, |ceiling| grown_target(row, &ceiling, target, losses.at)))
     }
 
     /// Raises the ceiling beyond `target`, and waits until that is on disk.
