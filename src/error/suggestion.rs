@@ -99,7 +99,10 @@ pub enum Suggestion<'a> {
         id: Uuid,
         arguments: &'a [String],
     },
-    StartRecoveryOver(&'a [String]),
+    StartRecoveryOver {
+        lost: u32,
+        arguments: &'a [String],
+    },
 
     Discover,
     WritePlan,
@@ -196,8 +199,9 @@ impl Suggestion<'_> {
             Self::ContinueRecovery { id, arguments } => {
                 format!("recover --continue {id}{}", words(arguments))
             }
-            Self::StartRecoveryOver(arguments) => {
-                format!("recover --start-over --incomplete{}", words(arguments))
+            Self::StartRecoveryOver { lost, arguments } => {
+                let arguments = words(arguments);
+                format!("recover --start-over --incomplete --lost-recoveries {lost}{arguments}")
             }
 
             Self::Discover => "migrate discover".to_owned(),

@@ -12,6 +12,8 @@ pub(super) struct Answers {
     pub(super) if_unfinished: IfUnfinished,
     pub(super) margin: Option<u64>,
     pub(super) key_margin: Option<u64>,
+    /// How many earlier recoveries a restore may have undone.
+    pub(super) lost_recoveries: u32,
     pub(super) max_jump: u64,
     pub(super) revive: bool,
     pub(super) new_store_lost: bool,
@@ -77,6 +79,11 @@ impl Answers {
         }
     }
 
+    /// Returns `margin` for this recovery and for each lost one, whose IDs follow its own margin.
+    pub(super) fn with_lost_margins(self, margin: u64) -> u64 {
+        margin.saturating_mul(u64::from(self.lost_recoveries) + 1)
+    }
+
     /// Returns whether the operator has accepted a jump of any size, as `--yes` does.
     pub(super) fn is_confirmed(self) -> bool {
         self.max_jump == u64::MAX
@@ -94,6 +101,7 @@ impl Answers {
         Self {
             // A small margin is removed, because any margin counts as consent to a gap.
             margin: self.margin.filter(|ids| *ids > MARGIN_IDS),
+            lost_recoveries: self.lost_recoveries,
             max_jump: self.max_jump,
             all_watermarks: self.all_watermarks,
             own_watermarks: self.own_watermarks,

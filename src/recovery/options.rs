@@ -160,6 +160,8 @@ impl RecoveryOptions {
 
     /// Replaces any unfinished recovery with a new one, and declares the evidence
     /// [incomplete](Self::complete), so that every sequence moves by the margin again.
+    ///
+    /// After a further restore, also set [`lost_recoveries`](Self::lost_recoveries).
     pub fn start_over(mut self) -> Self {
         self.answers.if_unfinished = IfUnfinished::StartOver;
         self.complete(false)
@@ -191,6 +193,13 @@ impl RecoveryOptions {
     /// Sets the [margin](Self::margin) of keys, if it differs from that of ordinary sequences.
     pub fn key_margin(mut self, ids: u64) -> Self {
         self.answers.key_margin = Some(ids);
+        self
+    }
+
+    /// Sets how many earlier recoveries a restore may have undone. The IDs that were issued after
+    /// such a recovery lie beyond its margin, so each adds the [margin](Self::margin) once more.
+    pub fn lost_recoveries(mut self, count: u32) -> Self {
+        self.answers.lost_recoveries = count;
         self
     }
 

@@ -468,7 +468,10 @@ impl Plan {
         }
 
         // Whatever the operator has chosen, IDs up to the ceiling may have been issued (S33).
-        let margin = margin.max(self.ids_to_pass_ceiling(definition, furthest));
+        let margin = margin.max(self.ids_to_pass_ceiling(definition, furthest)).min(remaining);
+        let margin = self.premises.answers.with_lost_margins(margin);
+        let is_margin_past_end = is_margin_past_end || margin > remaining;
+        let margin = margin.min(remaining);
 
         // Add the margin, if any. The evidence may lie between two IDs of the sequence, so round
         // the result back to one, but never to a value behind the row.

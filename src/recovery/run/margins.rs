@@ -84,14 +84,15 @@ impl Margins {
             (_, Some(tag)) => Some(refused(
                 format!("the store has the unfinished recovery {tag}; nothing was changed"),
                 "pass --continue with that ID if the store has not been restored since the \
-                 recovery began, and otherwise --start-over and --incomplete",
+                 recovery began, and otherwise --start-over, --incomplete and --lost-recoveries",
             )),
             (IfUnfinished::Continue(id), None) => Some(refused(
                 format!(
                     "the store has no unfinished recovery {id}, so that one has finished or a \
                      restore has undone it; nothing was changed"
                 ),
-                "if the store has been restored, pass --incomplete instead of --continue",
+                "if the store has been restored, pass --incomplete and --lost-recoveries instead \
+                 of --continue",
             )),
         };
 

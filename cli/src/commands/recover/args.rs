@@ -71,7 +71,7 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = [
         "execute", "from", "keys", "without_keys", "above", "margin", "key_margin",
         "revive", "new_store_lost", "yes", "complete", "incomplete", "dry_run", "continued",
-        "start_over",
+        "start_over", "lost_recoveries",
     ])]
     pub(super) publish: bool,
     /// Nothing was lost, every client host has published, all clients have used an intact watermark
@@ -92,6 +92,10 @@ pub(crate) struct Args {
     #[arg(long, requires = "incomplete", hide_short_help = true)]
     #[arg(conflicts_with_all = ["continued", "complete"])]
     start_over: bool,
+    /// Earlier recoveries that a restore may have undone; each adds the margin once more
+    #[arg(long, value_name = "N", requires = "incomplete", conflicts_with = "complete")]
+    #[arg(hide_short_help = true)]
+    pub(super) lost_recoveries: Option<u32>,
     /// Use a backup, or the saved output of `lseq --json list`, as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
@@ -194,6 +198,7 @@ impl Args {
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
             .new_store_lost(self.new_store_lost)
+            .lost_recoveries(self.lost_recoveries.unwrap_or(0))
             .max_jump(crate::commands::max_jump(self.yes))
             .per_key(self.per_key || (self.without_keys && self.definition.is_given()))
             .without_keys(self.without_keys)

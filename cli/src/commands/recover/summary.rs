@@ -91,7 +91,7 @@ impl Run<'_> {
             self.suggest_continuing_tables();
             "a table is ahead of its sequence, as after an import or a restore"
         } else if self.recovery.is_unanswered() {
-            "a sequence is behind its evidence, and that evidence may be incomplete"
+            "the store shows a restore or lost writes, and the evidence may be incomplete"
         } else if self.any(may_be_restored) && !self.any(|plan| plan.action.is_change()) {
             if let Some(last) = self.last_recovery() {
                 self.note(&format!("{last}; another is needed only after a later loss"));
@@ -238,8 +238,9 @@ impl Run<'_> {
 
         if recovery.is_in_doubt() {
             self.note(
-                "if the store has also lost an advance or an earlier recovery, pass a larger \
-                 --margin; if you have migrated from SQL, pass --migration PLAN",
+                "if the store has also lost an advance, pass a larger --margin; if it has lost an \
+                 earlier recovery, pass --lost-recoveries 1; if you have migrated from SQL, pass \
+                 --migration PLAN",
             );
         }
 

@@ -33,9 +33,13 @@ impl Run<'_> {
         // A new recovery needs a margin, so it cannot keep the options that rule one out.
         let no_margin: &[&str] = if self.args.margin == Some(0) { &["--margin"] } else { &[] };
         let unanswered = without(arguments, &["--complete", "--incomplete"], no_margin);
-        let start_over = Suggestion::StartRecoveryOver(&unanswered);
 
-        match self.recovery.unfinished() {
+        // The restore may have erased every trace of the IDs that followed this recovery's margin.
+        let lost = self.args.lost_recoveries.unwrap_or(0).saturating_add(1);
+        let unanswered = &without(&unanswered, &[], &["--lost-recoveries"]);
+        let start_over = Suggestion::StartRecoveryOver { lost, arguments: unanswered };
+
+        let choices = match self.recovery.unfinished() {
             Some(id) => format!(
                 "if the store has not been restored since the recovery began, run {} to continue \
                  it without a second margin. If it has, or you are not sure, run {start_over}, \
@@ -47,6 +51,11 @@ impl Run<'_> {
                  moves every sequence again. Otherwise, leave out --continue if you need a further \
                  recovery"
             ),
+        };
+        if self.args.execute {
+            choices
+        } else {
+            format!("{choices}. Add --execute to apply a plan")
         }
     }
 }

@@ -178,7 +178,7 @@ pub(super) fn restore_during_a_recovery(case: &Case) {
 
     let question = fail(&env, r#"lseq recover --complete --execute --margin 50 -- "$NAME""#);
     let arguments = &arguments("--execute --margin 50");
-    case.follow(&env, &question, Suggestion::StartRecoveryOver(arguments), &[]);
+    case.follow(&env, &question, Suggestion::StartRecoveryOver { lost: 1, arguments }, &[]);
     assert!(next(&env, "orders") > issued);
 }
 

@@ -3,7 +3,7 @@
 use test_support::assert_contains;
 
 use super::hosts::on;
-use crate::env::TestEnv;
+use crate::env::{TestEnv, words};
 
 const SMALL: &str = "recover small --margin 5 --execute";
 
@@ -56,6 +56,21 @@ fn unfinished_recovery_does_not_hide_a_further_restore() {
 
     env.ok(&on("off", &format!("{SMALL} --start-over --incomplete")));
     assert!(next(&env, "orders") > issued);
+}
+
+#[test]
+fn printed_command_repeats_no_id_however_often_one_snapshot_is_restored() {
+    let env = unfinished();
+    let mut issued = vec![next(&env, "orders")];
+    let mut message = env.run(&["recover", "--execute"]);
+
+    for _ in 0..3 {
+        std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
+        let options = message.split_once("recover --start-over").unwrap().1.split('`').next();
+        message = env.run(&words(&format!("recover --start-over{}", options.unwrap())));
+        issued.push(next(&env, "orders"));
+    }
+    assert_eq!(issued, [1_000_000_001, 2_000_000_001, 3_000_000_001, 4_000_000_001]);
 }
 
 #[test]
