@@ -50,7 +50,7 @@ pub(crate) enum Command {
     Import(import::Args),
     Advance(advance::Args),
     Backup(backup::Args),
-    Recover(recover::Args),
+    Recover(Box<recover::Args>),
     Move(move_store::Args),
     Alter(alter::Args),
     Drop(drop::Args),
