@@ -22,9 +22,8 @@ pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sou
 const TESTS_PER_CLUSTER: usize = 35;
 /// The tests on one default node that may stop it, or change its files.
 const STOCK_FILES: &str = "::stock_files_";
-/// The tests of the `crashes` suite that the gate runs on three nodes.
-const POWER_LOSSES: [&str; 2] =
-    ["::three_nodes_files_a_power_loss_after", "::three_nodes_files_sequences_skip_ahead"];
+/// The test of the `crashes` suite that the gate runs on three nodes.
+const POWER_LOSS: &str = "::three_nodes_files_a_power_loss_after";
 
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(
@@ -78,7 +77,7 @@ pub(super) fn with_node_faults(
 /// into five.
 pub(super) fn crashes(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
     let (on_one_node, on_three_nodes): (&[&str], &[&str]) = match coverage {
-        Coverage::Short => (&[STOCK_FILES], &POWER_LOSSES),
+        Coverage::Short => (&[STOCK_FILES], &[POWER_LOSS]),
         Coverage::Full => {
             tools::require(&[Tool::Nftables])?;
             (

@@ -14,8 +14,9 @@ pub(super) const FURTHER_CASES: &[&str] = &[
     "live_s33_every_field",
     "live_s34_an_older_store",
     "live_s9_an_invalid_table_of_ceilings",
-    // The life of a sequence, concurrent commands, and an undeclared store.
+    // The life of a sequence, concurrent commands, a move and a truncated store.
     "live_a_blocked_or_ended_runtime",
+    "live_an_undeclared_store_is_only_read",
     "live_init_is_idempotent",
     "live_init_restores_a_lost_format_version",
     "live_init_warns_of_low_replication",
@@ -23,6 +24,7 @@ pub(super) const FURTHER_CASES: &[&str] = &[
     "live_the_protection_off_is_recorded",
     // The refusal of a new sequence, and of a first block, beside a filled table.
     "live_an_int_column_limits",
+    "live_only_a_sequence_that_would_repeat",
     "live_other_ids_and_failed_lookups",
     "live_rows_of_a_concurrent_creator",
     "live_the_columns_in_the_working_directory",
@@ -31,16 +33,12 @@ pub(super) const FURTHER_CASES: &[&str] = &[
     "doctor::columns::live_",
     "doctor::creation_records::live_",
     "doctor::exhaustion::live_",
+    "doctor::misconfigured::live_",
     "doctor::per_key::",
     "doctor::tombstones::",
     "live_doctor_covers_all_sequences",
     "live_doctor_does_not_report_in_flight_writes",
     "live_doctor_scans_columns_in_another_keyspace",
-    // `doctor` on a keyspace that is not durable, and on rows that were written by hand.
-    "doctor::misconfigured::live_cassandra_only",
-    "live_doctor_fixes_a_single_replica",
-    "live_doctor_fixes_rows",
-    "live_doctor_needs_a_keyspace",
     // The hints for a column that is ahead, a plain write and an unprotected cluster.
     "hints::live_full_table",
     "hints::live_future_write",
@@ -59,6 +57,7 @@ pub(super) const FURTHER_CASES: &[&str] = &[
     "recover::data::live_a_strict_sequence",
     "recover::data::live_independent_store_replaces_the_scan",
     "recover::data::live_narrow_column",
+    "recover::data::live_scan_starts_a_new_sequence",
     // A table that is continued in a healthy store, and one after a restore.
     "recover::data::live_a_failed_scan_of_a_new_table",
     "recover::data::live_an_empty_table",
@@ -95,14 +94,17 @@ pub(super) const FURTHER_CASES: &[&str] = &[
     "stock_row_set_back",
     // A power loss with `skip-ahead`, and one with a watermark store.
     "stock_files_crash_reissues_no_id",
-    // A migration to the cluster and back, and one that is seeded twice at once.
+    // A migration to the cluster and back.
     "live_killed_seed_can_be_resumed",
+    "live_migration_survives_concurrent_seeding",
     "live_target_column_must_hold",
     // Random migrations, fences and their bypasses, killed steps, rollbacks and shards.
     "generated_applications::sources_",
     "generated_triggers::sources_",
     "large_schema::sources_",
+    "migrate::copied_fences::",
     "migrate::correction::",
+    "migrate::id_origins::",
     "migrate::privileges::",
     "migrate::results::",
     "migrate::rules::",
