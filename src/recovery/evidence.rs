@@ -112,13 +112,6 @@ impl Evidence {
         self.observations.iter().filter(|observation| self.is_contradiction(observation))
     }
 
-    /// Returns the furthest of the row's value and the observations that contradict it.
-    pub fn furthest_value(&self) -> Option<i64> {
-        let row = self.row?;
-        let seen = self.contradictions().map(|observation| observation.value);
-        Some(seen.fold(row.timestamp.value, |a, b| row.definition().furthest(a, b)))
-    }
-
     /// Returns whether `observation` shows the row to be lost or rolled back.
     pub fn is_contradiction(&self, observation: &Observation) -> bool {
         let Some(row) = &self.row else { return true };

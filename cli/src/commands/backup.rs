@@ -108,7 +108,11 @@ impl Saved {
         // The backup may outlive the other evidence, so it takes the furthest value of all.
         let mut info = admin::inspect(&catalog, &evidence.name).await?;
         info.rollback = None;
-        info.timestamp.value = evidence.furthest_value().unwrap_or(info.timestamp.value);
+        for seen in evidence.contradictions() {
+            let ascends = info.definition.increment_by() > 0;
+            let value = &mut info.timestamp.value;
+            *value = if ascends { seen.value.max(*value) } else { seen.value.min(*value) };
+        }
         Ok(Self { info, moved_to, is_stopped })
     }
 }
