@@ -100,7 +100,7 @@ pub enum Suggestion<'a> {
         arguments: &'a [String],
     },
     StartRecoveryOver {
-        lost: u32,
+        lost: u8,
         arguments: &'a [String],
     },
 

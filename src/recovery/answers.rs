@@ -13,7 +13,7 @@ pub(super) struct Answers {
     pub(super) margin: Option<u64>,
     pub(super) key_margin: Option<u64>,
     /// How many earlier recoveries a restore may have undone.
-    pub(super) lost_recoveries: u32,
+    pub(super) lost_recoveries: u8,
     pub(super) max_jump: u64,
     pub(super) revive: bool,
     pub(super) new_store_lost: bool,
@@ -68,6 +68,8 @@ pub(super) struct Premises {
     pub(super) answers: Answers,
     pub(super) selection: Selection,
     pub(super) coverage: Coverage,
+    /// The operator's count, unless an unfinished recovery shows a higher one.
+    pub(super) lost_recoveries: u8,
 }
 
 impl Answers {
@@ -77,11 +79,6 @@ impl Answers {
             Completeness::Unstated if self.margin == Some(0) => Completeness::Complete,
             stated => stated,
         }
-    }
-
-    /// Returns `margin` for this recovery and for each lost one, whose IDs follow its own margin.
-    pub(super) fn with_lost_margins(self, margin: u64) -> u64 {
-        margin.saturating_mul(u64::from(self.lost_recoveries) + 1)
     }
 
     /// Returns whether the operator has accepted a jump of any size, as `--yes` does.
@@ -94,14 +91,13 @@ impl Answers {
         let answers = if selection == Selection::Unnamed { self.for_unnamed() } else { self };
         let is_complete = answers.completeness() == Completeness::Complete;
         let coverage = if is_complete { Coverage::Complete } else { Coverage::Unproven };
-        Premises { answers, selection, coverage }
+        Premises { answers, selection, coverage, lost_recoveries: self.lost_recoveries }
     }
 
     fn for_unnamed(self) -> Self {
         Self {
             // A small margin is removed, because any margin counts as consent to a gap.
             margin: self.margin.filter(|ids| *ids > MARGIN_IDS),
-            lost_recoveries: self.lost_recoveries,
             max_jump: self.max_jump,
             all_watermarks: self.all_watermarks,
             own_watermarks: self.own_watermarks,
@@ -123,6 +119,11 @@ impl Premises {
     /// Returns whether a sequence that has issued nothing may be new, instead of a lost one.
     pub(super) fn may_continue_table(self) -> bool {
         self.selection == Selection::Named && !self.is_in_doubt()
+    }
+
+    /// Returns `margin` for this recovery and for each lost one, whose IDs follow its own margin.
+    pub(super) fn with_lost_margins(self, margin: u64) -> u64 {
+        margin.saturating_mul(u64::from(self.lost_recoveries) + 1)
     }
 
     /// Returns the operator's margin. A sequence in doubt needs one, so 0 does not count there.

@@ -161,7 +161,8 @@ impl RecoveryOptions {
     /// Replaces any unfinished recovery with a new one, and declares the evidence
     /// [incomplete](Self::complete), so that every sequence moves by the margin again.
     ///
-    /// After a further restore, also set [`lost_recoveries`](Self::lost_recoveries).
+    /// The replaced recovery counts as [lost](Self::lost_recoveries). If the restore has erased it
+    /// from the store, set that count yourself.
     pub fn start_over(mut self) -> Self {
         self.answers.if_unfinished = IfUnfinished::StartOver;
         self.complete(false)
@@ -198,7 +199,7 @@ impl RecoveryOptions {
 
     /// Sets how many earlier recoveries a restore may have undone. The IDs that were issued after
     /// such a recovery lie beyond its margin, so each adds the [margin](Self::margin) once more.
-    pub fn lost_recoveries(mut self, count: u32) -> Self {
+    pub fn lost_recoveries(mut self, count: u8) -> Self {
         self.answers.lost_recoveries = count;
         self
     }

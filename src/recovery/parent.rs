@@ -187,7 +187,7 @@ impl Plan {
     pub(super) fn key_margin(&self, definition: Definition) -> u64 {
         let leaves_gap = self.starts_keys_from_table() && !self.premises.is_complete();
         let gap = if leaves_gap { TABLE_GAP_IDS.min(definition.capacity() / 100) } else { 0 };
-        self.premises.answers.with_lost_margins(self.premises.key_margin().unwrap_or(gap))
+        self.premises.with_lost_margins(self.premises.key_margin().unwrap_or(gap))
     }
 
     /// Returns whether the operator has named a sequence whose keys only a table knows.

@@ -469,7 +469,7 @@ impl Plan {
 
         // Whatever the operator has chosen, IDs up to the ceiling may have been issued (S33).
         let margin = margin.max(self.ids_to_pass_ceiling(definition, furthest)).min(remaining);
-        let margin = self.premises.answers.with_lost_margins(margin);
+        let margin = self.premises.with_lost_margins(margin);
         let is_margin_past_end = is_margin_past_end || margin > remaining;
         let margin = margin.min(remaining);
 

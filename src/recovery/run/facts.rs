@@ -57,7 +57,8 @@ impl Facts {
                 && !margins.is_part_of_current(name)
         };
 
-        let premises = answers.applied_to(selection);
+        let lost_recoveries = margins.lost_recoveries;
+        let premises = Premises { lost_recoveries, ..answers.applied_to(selection) };
         if is_in_doubt { Premises { coverage: Coverage::InDoubt, ..premises } } else { premises }
     }
 

@@ -120,7 +120,7 @@ impl<I: Input> RecoveryRun<I> {
         let recovery = self.list_entries(Kind::Recovery).await?.into_values().next();
         (self.facts.margins.entries, self.facts.margins.recovery) = (entries, recovery);
         if matches!(job, Job::Recover | Job::Revive) {
-            let chosen = self.facts.margins.choose(answers.if_unfinished);
+            let chosen = self.facts.margins.choose(*answers);
             chosen.map_err(|error| self.catalog.store.refused(error))?;
         }
 

@@ -13,10 +13,11 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::decision::Decision;
+use super::id;
 use crate::catalog::{Batch, Catalog};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, refused};
-use crate::recovery::answers::IfUnfinished;
+use crate::recovery::answers::{Answers, IfUnfinished};
 use crate::recovery::apply::{Ending, end_stop, record_signs};
 use crate::recovery::{Evidence, Plan};
 use crate::store::StoreError;
@@ -31,6 +32,8 @@ pub(super) struct Margins {
     pub(super) current: Option<Uuid>,
     /// Whether the run was refused until the operator chooses to continue or to start over.
     pub(super) needs_choice: bool,
+    /// How many recoveries a restore may have undone, according to the operator and the IDs.
+    pub(super) lost_recoveries: u8,
 }
 
 /// The entry that a sequence has got, if any.
@@ -74,17 +77,32 @@ impl Margins {
         self.recovery.filter(|entry| entry.is_open).or(latest_stop).map(|entry| entry.tag)
     }
 
-    /// Decides whether the run continues a recovery. Fails unless the operator's `choice` fits the
+    /// Decides whether the run continues a recovery. Fails unless the operator's choice fits the
     /// store.
-    pub(super) fn choose(&mut self, choice: IfUnfinished) -> Result<(), StoreError> {
+    pub(super) fn choose(&mut self, answers: Answers) -> Result<(), StoreError> {
         let unfinished = self.unfinished_recovery();
-        let refusal = match (choice, unfinished) {
+        let stored = unfinished.map(id::lost_recoveries);
+        let known = match answers.if_unfinished {
+            IfUnfinished::Refuse => stored,
+            IfUnfinished::Continue(id) => stored.max(Some(id::lost_recoveries(id))),
+            // The restore may have undone a part of the unfinished recovery too.
+            IfUnfinished::StartOver => stored.map(|count| count.saturating_add(1)),
+        };
+        self.lost_recoveries = answers.lost_recoveries.max(known.unwrap_or(0));
+
+        let refusal = match (answers.if_unfinished, unfinished) {
             (IfUnfinished::StartOver, _) | (IfUnfinished::Refuse, None) => return Ok(()),
-            (IfUnfinished::Continue(id), Some(tag)) if id == tag => None,
+            // The sequences that have moved would not get a larger margin.
+            (IfUnfinished::Continue(id), Some(tag))
+                if id == tag && stored == Some(self.lost_recoveries) =>
+            {
+                None
+            }
             (_, Some(tag)) => Some(refused(
                 format!("the store has the unfinished recovery {tag}; nothing was changed"),
-                "pass --continue with that ID if the store has not been restored since the \
-                 recovery began, and otherwise --start-over, --incomplete and --lost-recoveries",
+                "pass --continue with that ID, and without --lost-recoveries, if the store has not \
+                 been restored since the recovery began. Otherwise, pass --start-over and \
+                 --incomplete",
             )),
             (IfUnfinished::Continue(id), None) => Some(refused(
                 format!(
@@ -136,7 +154,10 @@ impl Margins {
         }
         let tag = match self.current.filter(|_| !decision.has_new_loss) {
             Some(tag) => tag,
-            None => catalog.begin().await?.0.creation()?,
+            None => {
+                let random = catalog.begin().await?.0.creation()?;
+                id::with_lost_recoveries(random, self.lost_recoveries)
+            }
         };
         let name = &Kind::Recovery.name();
         match catalog.with_journal(|journal| journal.open(Kind::Recovery, name, tag)).await {

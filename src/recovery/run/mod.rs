@@ -8,6 +8,7 @@ mod decision;
 mod facts;
 mod gather;
 mod hosts;
+mod id;
 mod input;
 mod jobs;
 mod margins;
@@ -183,6 +184,11 @@ impl<I: Input> RecoveryRun<I> {
     /// Returns the ID of the recovery that the latest run has left unfinished, or was refused for.
     pub fn unfinished(&self) -> Option<Uuid> {
         self.facts.margins.current
+    }
+
+    /// Returns how many lost recoveries the margins of that recovery allow for.
+    pub fn lost_recoveries(&self) -> u8 {
+        self.facts.margins.lost_recoveries
     }
 
     /// Returns whether the operator must choose between continuing a recovery and starting over.

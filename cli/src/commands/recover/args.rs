@@ -95,7 +95,7 @@ pub(crate) struct Args {
     /// Earlier recoveries that a restore may have undone; each adds the margin once more
     #[arg(long, value_name = "N", requires = "incomplete", conflicts_with = "complete")]
     #[arg(hide_short_help = true)]
-    pub(super) lost_recoveries: Option<u32>,
+    lost_recoveries: Option<u8>,
     /// Use a backup, or the saved output of `lseq --json list`, as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,

@@ -239,8 +239,8 @@ impl Run<'_> {
         if recovery.is_in_doubt() {
             self.note(
                 "if the store has also lost an advance, pass a larger --margin; if it has lost an \
-                 earlier recovery, pass --lost-recoveries 1; if you have migrated from SQL, pass \
-                 --migration PLAN",
+                 earlier recovery, pass --incomplete and --lost-recoveries 1; if you have migrated \
+                 from SQL, pass --migration PLAN",
             );
         }
 

@@ -32,11 +32,10 @@ impl Run<'_> {
 
         // A new recovery needs a margin, so it cannot keep the options that rule one out.
         let no_margin: &[&str] = if self.args.margin == Some(0) { &["--margin"] } else { &[] };
-        let unanswered = without(arguments, &["--complete", "--incomplete"], no_margin);
+        let unanswered = &without(arguments, &["--complete", "--incomplete"], no_margin);
 
         // The restore may have erased every trace of the IDs that followed this recovery's margin.
-        let lost = self.args.lost_recoveries.unwrap_or(0).saturating_add(1);
-        let unanswered = &without(&unanswered, &[], &["--lost-recoveries"]);
+        let lost = self.recovery.lost_recoveries().saturating_add(1);
         let start_over = Suggestion::StartRecoveryOver { lost, arguments: unanswered };
 
         let choices = match self.recovery.unfinished() {
@@ -64,7 +63,7 @@ impl Run<'_> {
 /// options that every suggested command gets anyway.
 fn repeated_arguments() -> Vec<String> {
     let given = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-    let options = [&store_options::FLAGS[..], &["--continue"]].concat();
+    let options = [&store_options::FLAGS[..], &["--continue", "--lost-recoveries"]].concat();
     let mut arguments = without(&given.collect::<Vec<_>>(), &["--start-over"], &options);
 
     if let Some(subcommand) = arguments.iter().position(|word| word == "recover") {

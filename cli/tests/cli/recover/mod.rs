@@ -64,7 +64,7 @@ fn only_execute_changes_a_sequence_and_only_once() {
     note: host web-1: has reserved IDs, but has not published
     note: other hosts may have reserved IDs too, because only a sample of recent records was searched for hosts
     note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; if it shows every reservation and the recovery has not begun, --complete avoids these gaps
-    note: if the store has also lost an advance, pass a larger --margin; if it has lost an earlier recovery, pass --lost-recoveries 1; if you have migrated from SQL, pass --migration PLAN
+    note: if the store has also lost an advance, pass a larger --margin; if it has lost an earlier recovery, pass --incomplete and --lost-recoveries 1; if you have migrated from SQL, pass --migration PLAN
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
     let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];

@@ -74,6 +74,47 @@ fn printed_command_repeats_no_id_however_often_one_snapshot_is_restored() {
 }
 
 #[test]
+fn lost_recoveries_are_remembered_until_the_recovery_has_finished() {
+    let env = unfinished();
+    std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
+    let first_run = words("recover --incomplete --lost-recoveries 2 --execute");
+    env.fails(1, "The recovery is unfinished", &first_run);
+    env.fails(1, "--lost-recoveries 3", &["recover"]);
+
+    let command = continuing(&env, SMALL);
+    let higher_count = format!("{command} --incomplete --lost-recoveries 3");
+    env.fails(1, "nothing was changed", &on("off", &higher_count));
+    env.ok(&on("off", &command));
+    assert_eq!((next(&env, "orders"), next(&env, "small")), (3_000_000_001, 16));
+
+    // Only the command still has the count.
+    std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "--lost-recoveries 3", &on("off", &command));
+}
+
+#[test]
+fn starting_over_passes_what_the_replaced_recovery_has_let_clients_issue() {
+    let env = unfinished();
+    env.copy("ids.db", "snapshot.db");
+    env.ok(&on("off", &continuing(&env, SMALL)));
+    assert_eq!(next(&env, "small"), 6);
+
+    std::fs::copy(env.path("snapshot.db"), env.path("ids.db")).unwrap();
+    env.ok(&on("off", &format!("{SMALL} --start-over --incomplete")));
+    assert_eq!(next(&env, "small"), 11);
+}
+
+#[test]
+fn keys_get_a_margin_for_each_lost_recovery() {
+    let env = TestEnv::with_sequence(&["invoices", "--per-key"]).with("LSEQ_WATERMARK_DIR", "off");
+    env.ok(&words("alloc invoices --key acme"));
+
+    let options = "--incomplete --key-margin 10 --lost-recoveries 1 --without-keys --execute";
+    env.ok(&words(&format!("recover invoices {options}")));
+    assert_eq!(env.ok(&words("alloc invoices --key acme")).trim(), "22");
+}
+
+#[test]
 fn recovery_is_continued_without_a_second_margin_at_any_age() {
     let env = unfinished();
     // The value of a journal entry is twice its time, plus one if it is open.
