@@ -3,7 +3,7 @@
 -- If the store URL has a `prefix`, add it to each table name.
 --
 -- Conditional writes return stored values, so they require SELECT as well as MODIFY. Every role can
--- read system.local, system.peers and system_schema.*.
+-- read system.local, system.peers, system.peers_v2 and system_schema.*.
 
 CREATE ROLE IF NOT EXISTS lseq_client WITH LOGIN = true AND PASSWORD = 'change me';
 
@@ -41,6 +41,9 @@ GRANT MODIFY ON leases TO lseq_client;
 -- How long the nodes keep writes in memory. Without this grant, clients rely on what `lseq init` has
 -- recorded. Cassandra 3.11 and ScyllaDB have no such table, so ignore the error there.
 GRANT SELECT ON system_views.settings TO lseq_client;
+-- Which nodes have taken part in a read. Without this grant, reservations pause for about 20 seconds
+-- after a replica has died. Ignore the error on the same servers.
+GRANT SELECT ON system_views.internode_inbound TO lseq_client;
 
 -- On ScyllaDB, every role also needs SELECT on system.truncated, or it cannot notice a restore.
 

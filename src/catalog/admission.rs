@@ -31,8 +31,8 @@ pub async fn await_skip(catalog: &Catalog) -> Result<Duration, Error> {
     Ok(enter(catalog).await?.delay())
 }
 
-/// Waits for the skip of a sequence that a command is about to reserve from, and until the
-/// others are written. A later client finds those on disk, and records that all have skipped.
+/// Waits for the skip of a sequence that a command is about to reserve from, and for those of
+/// the others, because no further client may run before the next restart.
 pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     if catalog.store.locations().has_nodes() {
         // This also covers the checks for reading, so the declaration is read once.

@@ -2,11 +2,13 @@
 //!
 //! `restarts.rs` takes in the polls. `starts.rs` judges the nodes that report a new start time, and
 //! `silent.rs` those that do not respond. Both count nodes within the `groups.rs` that share rows.
-//! Too few of them for a loss are `suspects.rs`, until `passes.rs` has dealt with them. With
-//! `skip-ahead`, the guard in `skip/` uses this continuously, for reservations and commands alike.
+//! Too few of them for a loss are `suspects.rs`, until `passes.rs` has dealt with them, which
+//! can happen while a node is still down (`absences.rs`). With `skip-ahead`, the guard in `skip/`
+//! uses this continuously, for reservations and commands alike.
 //! A command that waits for the disks without a guard compares two polls instead (`interval.rs`),
 //! and a lease needs only one (`uptimes.rs`). All of them rely on the start times of `runs.rs`.
 
+mod absences;
 mod clocks;
 mod durability;
 mod groups;
@@ -28,7 +30,7 @@ pub(crate) use self::durability::Durability;
 pub(crate) use self::groups::Extent;
 pub(crate) use self::interval::may_have_crashed;
 pub(crate) use self::losses::{Era, Losses, LostRows};
-pub(crate) use self::passes::Pass;
+pub(crate) use self::passes::{AbsencePass, Pass};
 pub(crate) use self::poll::{LatestPoll, Poll};
 pub(crate) use self::restarts::{Finding, Restarts};
 pub(crate) use self::runs::Runs;

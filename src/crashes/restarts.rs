@@ -16,13 +16,17 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::MIN_RESTART;
+use super::absences::Absence;
 use super::clocks::Clocks;
 use super::groups::{Extent, Group};
 use super::losses::LostRows;
-use super::passes::EarlyPass;
 use super::silent::{Hidden, MAX_SILENCE, SilentNodes};
 use super::starts::Starts;
 use crate::store::{NodeStatus, Nodes, Ring, Rows, Run, Silence, Token};
+
+/// How long a start beside a node that is down remains undecided. In a rolling restart, a client
+/// that has watched the start records it within this time, which spares the rows their skip (S25).
+const TIME_TO_RECORD: Duration = Duration::from_secs(3);
 
 /// What one poll of the nodes shows.
 #[derive(Debug)]
@@ -51,7 +55,7 @@ pub(crate) struct Restarts {
     /// Whether some unwatched rows would skip and continue if the silent nodes stayed down.
     pub(crate) can_skip_silent_nodes: bool,
     pub(super) starts: Starts,
-    pub(super) early_passes: BTreeMap<Uuid, EarlyPass>,
+    pub(super) absences: BTreeMap<Uuid, Absence>,
     /// How often rows may have got other replicas.
     pub(super) ring_changes: u64,
     /// How many of those changes a pass has followed.
@@ -63,8 +67,8 @@ pub(crate) struct Restarts {
     /// The extent of a loss in the latest poll.
     extent: Extent,
     silent: SilentNodes,
-    /// Since when the cluster has given no answer about the silent partners of the open starts.
-    unexplained_since: Option<Duration>,
+    /// What the cluster says about the silent partners of the open starts, and since when.
+    partners: Option<(Option<Silence>, Duration)>,
 }
 
 impl Restarts {
@@ -166,9 +170,9 @@ impl Restarts {
     /// have moved away from the nodes that lost its writes (S24).
     fn update_ring(&mut self, nodes: &Nodes) {
         if let Some(ring) = &nodes.ring {
-            let outdated = self.recorded_ring.take_if(|recorded| *recorded != ring.checksum());
+            let outdated = self.recorded_ring.take_if(|recorded| !ring.has_replicas_of(*recorded));
             let previous = self.ring.replace(ring.clone());
-            let differs = previous.is_some_and(|old| old.checksum() != ring.checksum());
+            let differs = previous.is_some_and(|old| !ring.has_replicas_of(old.checksum()));
 
             self.has_ring_changed |= outdated.is_some();
             self.ring_changes += u64::from(outdated.is_some() || differs);
@@ -217,18 +221,18 @@ impl Restarts {
                 self.starts.open(id, clocks.start_of(status), groups, |id| before.contains_key(id));
             }
 
-            // After a change of the ring, a node that has crashed too may be gone.
-            if let Some(pass) = self.early_passes.get(&id)
-                && pass.follows(&status, arrived)
-                && !self.has_other_ring()
-            {
-                self.starts.repair(id, &pass.steady);
+            // After a change of the ring, the node may hold rows that the pass has not read.
+            let passes = self.absences.get(&id).map(|it| it.passes_before(status, arrived));
+            for pass in passes.into_iter().flatten() {
+                if pass.ring_changes == self.ring_changes && !self.has_other_ring() {
+                    self.starts.repair(id, &pass.steady);
+                }
             }
         }
 
-        // A slow poll may fail to show that a pass has followed the start, so later ones try again.
+        // A slow poll makes a start look later than it was, so the following ones try again.
         let open = self.starts.nodes();
-        self.early_passes.retain(|id, _| nodes.is_silent(*id) || open.contains(id));
+        self.absences.retain(|id, _| nodes.is_silent(*id) || open.contains(id));
     }
 
     /// Returns the `hidden` nodes, and the silent partners of the open starts.
@@ -239,14 +243,16 @@ impl Restarts {
     /// Returns whether the silent partners of the open starts count as down. `silence` is `None` if
     /// there is no need to decide that yet.
     fn are_partners_down(&mut self, silence: Option<Silence>, now: Duration) -> bool {
-        if silence != Some(Silence::Unexplained) {
-            self.unexplained_since = None;
-            return silence == Some(Silence::Down);
-        }
+        let unchanged = self.partners.filter(|(earlier, _)| *earlier == silence);
+        let (_, since) = *self.partners.insert(unchanged.unwrap_or((silence, now)));
 
-        // A skip is safe, whereas waiting for a dead node would be an outage.
-        self.unexplained_since.get_or_insert(now);
-        self.unexplained_since.take_if(|since| now.saturating_sub(*since) >= MAX_SILENCE).is_some()
+        let patience = match silence {
+            Some(Silence::Down) => TIME_TO_RECORD,
+            // A skip is safe, whereas waiting for a dead node would be an outage.
+            Some(Silence::Unexplained) => MAX_SILENCE,
+            _ => return false,
+        };
+        self.partners.take_if(|_| now.saturating_sub(since) >= patience).is_some()
     }
 }
 
@@ -303,14 +309,16 @@ mod tests {
     #[test]
     fn s24_a_dead_node_counts_only_for_the_nodes_that_share_its_rows() {
         let mut restarts = Restarts::default();
-        let mut observe = |seen, starts| {
-            restarts.observe(&two_pairs(seen, starts), Duration::ZERO, Duration::ZERO)
+        let mut observe = |seen: i64, starts| {
+            let now = Duration::from_secs(seen.unsigned_abs());
+            restarts.observe(&two_pairs(seen, starts), now, now)
         };
         for (seen, starts) in [(100, [1; 4]), (110, [0, 1, 1, 0]), (130, [120, 1, 1, 0])] {
             assert!(observe(seen, starts).is_harmless());
         }
         assert!(!observe(140, [120, 1, 0, 0]).is_conclusive());
-        assert_eq!(observe(160, [120, 1, 150, 0]).loss(), Some(150));
+        assert!(!observe(160, [120, 1, 150, 0]).is_conclusive());
+        assert_eq!(observe(163, [120, 1, 150, 0]).loss(), Some(150));
     }
 
     #[test]
@@ -339,6 +347,8 @@ mod tests {
         assert_eq!(losses(3, 0, &power_loss), [0; 0]);
         assert!(findings(3, 0, &power_loss).iter().all(Finding::is_conclusive));
         let beside_dead_node = [(110, [1, 1, 0]), (135, [130, 1, 0]), (136, [130, 1, 0])];
+        assert_eq!(losses(3, 10, &beside_dead_node), [0; 0]);
+        let beside_dead_node = [&beside_dead_node[..], &[(139, [130, 1, 0])]].concat();
         assert_eq!(losses(3, 10, &beside_dead_node), [130]);
     }
 

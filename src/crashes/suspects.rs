@@ -69,7 +69,12 @@ impl Restarts {
             if (is_exposed && suspects.len() >= overlap) || self.is_ring_unread() {
                 // A start remains open beside a silent replica only if it cannot lose this row.
                 let dispensable = if silent.is_empty() { &suspects } else { &silent };
-                survey.hearings.push(Hearing::new(partition, &replicas, dispensable));
+                let mut hearing = Hearing::new(partition, &replicas, dispensable);
+                // After a change of the ring, any replica may be the only one with a write.
+                if !self.is_ring_unread() {
+                    hearing = hearing.or_quorum_without(&silent);
+                }
+                survey.hearings.push(hearing);
                 survey.suspects.extend(suspects);
             }
         }

@@ -90,7 +90,8 @@ impl Uptimes {
         let replicas = self.responding.keys().chain(&self.silent).copied().collect();
         let dispensable =
             if self.has_silent() { self.silent.clone() } else { started.into_keys().collect() };
-        Verdict::Hear(Hearing::new(Partition::Lease, &replicas, &dispensable))
+        let hearing = Hearing::new(Partition::Lease, &replicas, &dispensable);
+        Verdict::Hear(hearing.or_quorum_without(&self.silent))
     }
 
     /// Returns how long a write takes to reach the disks, unless the replicas sync each one.

@@ -260,7 +260,8 @@ impl Protocol {
     /// Asks every replica for the sequence, or all others if exactly one is down (S42).
     async fn confirm_absent(&self, deadline: Instant) -> Result<bool, StoreError> {
         let name = self.name();
-        let error = match self.store.confirm_absent(name, deadline).await {
+        // A replica that has just died lets this read time out.
+        let error = match self.store.confirm_absent(name, halfway_to(deadline)).await {
             Err(error) if error.is_transient() => error,
             answer => return answer,
         };
@@ -274,7 +275,7 @@ impl Protocol {
         }
 
         for partition in [Partition::Creation, Partition::Row] {
-            let hearing = Hearing::new(partition, &holders, &silent);
+            let hearing = Hearing::new(partition, &holders, &silent).or_quorum_without(&silent);
             let replies = hearing.send(replicas, name, deadline).await?;
             if replies.iter().any(|reply| *reply != Reply::Absent) {
                 return Ok(false);

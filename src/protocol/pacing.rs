@@ -22,7 +22,7 @@ pub(crate) const MAX_WAITS: u32 = 3;
 pub enum WaitingFor {
     /// A new ceiling must reach the cluster's disks, as in a skip.
     Disks,
-    /// The cluster must regard a silent replica as down.
+    /// A silent replica must respond, or be known to be down.
     Replica,
 }
 

@@ -125,7 +125,7 @@ pub(crate) trait DiskWatch: Send + Sync {
     /// then leaves the row, and the skip passes `need`.
     fn await_room<'a>(&'a self, name: &'a SequenceName, row: Row, need: Need) -> Step<'a, ()>;
 
-    /// Lets the recovery of the other sequences proceed briefly, before a command exits.
+    /// Lets the recovery of the other sequences finish, before a command exits.
     fn await_other_sequences(&self) -> BoxFuture<'_, ()>;
 }
 

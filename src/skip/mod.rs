@@ -35,7 +35,8 @@
 //!    hears from the other replicas, and is burned if it may have spanned a restart (S42,
 //!    `suspects.rs`).
 //! 2. **A *pass* reads its rows from all replicas,** which gives it the lost writes. Only then is
-//!    the start time recorded (S38, `worker/pass.rs`).
+//!    the start time recorded (S38, `worker/pass.rs`). A client that sees the node go down reads
+//!    the rows from the others before it returns (`worker/absence.rs`).
 //! 3. **A second suspect before that is a possible loss,** as above.
 //!
 //! # Assumptions and limits

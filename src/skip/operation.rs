@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::guard::Guard;
 use crate::catalog::disk::{log_wait, not_on_disk};
@@ -21,12 +21,8 @@ use crate::runtime::{BoxFuture, boxed};
 use crate::store::Row;
 use crate::values::SequenceName;
 
-/// How long a command waits, at least, for the skips of other sequences that only lack the disks.
-/// That is enough to finish those whose ceilings an earlier command has raised.
-const TIME_FOR_OTHERS: Duration = Duration::from_secs(2);
-
-/// How long a command works on a pass, or on beginning the skips of other sequences. It leaves the
-/// rest to the next client.
+/// How long a command works on a pass, or on the skips of other sequences. It leaves the rest to the
+/// next client.
 const MAX_WORK: Duration = Duration::from_secs(60);
 
 /// An operation that began when no skip was due.
@@ -118,17 +114,16 @@ impl DiskWatch for Admitted {
     fn await_other_sequences(&self) -> BoxFuture<'_, ()> {
         let guard = &self.guard;
         // The skips cannot end while the replicas of some rows do not respond.
-        let can_finish = || guard.losses().is_some_and(|it| it.is_complete) && !guard.is_settled();
-        let wait_until = move |is_done: fn(&Guard) -> bool| async move {
-            while !is_done(guard) && can_finish() {
-                guard.changed().await;
-            }
+        let can_finish = || {
+            guard.losses().is_some_and(|it| it.is_complete) && guard.is_skipping_without_failure()
         };
         Box::pin(async move {
             // Until all skips are done, the start times are not recorded, and the next restart of
             // any node would count as part of the same crash.
-            drop(timeout(MAX_WORK, wait_until(Guard::is_swept)).await);
-            drop(timeout(TIME_FOR_OTHERS.max(self.delay / 4), wait_until(Guard::is_settled)).await);
+            let end = Instant::now() + MAX_WORK;
+            while can_finish() && Instant::now() < end {
+                guard.changed().await;
+            }
             await_pass(guard).await;
         })
     }

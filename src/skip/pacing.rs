@@ -30,12 +30,14 @@ impl Pacing for SkipAhead {
     }
 
     fn wait(&self, name: &SequenceName) -> Option<Wait> {
-        let disks = match self.guard.admit(Some(name)) {
-            Ok(_) => self.last_wait(name).map(|began| began + self.max_wait()),
-            Err(_) => self.guard.skip_wait(name),
+        let (disks, replica) = match self.guard.admit(Some(name)) {
+            Ok(_) => {
+                (self.last_wait(name).map(|began| began + self.max_wait()), self.replica_wait(name))
+            }
+            Err(_) => (self.guard.skip_wait(name), self.guard.start_wait()),
         };
         let disks = disks.map(|end| Wait { cause: WaitingFor::Disks, end });
-        let replica = self.replica_wait(name).map(|end| Wait { cause: WaitingFor::Replica, end });
+        let replica = replica.map(|end| Wait { cause: WaitingFor::Replica, end });
         disks.into_iter().chain(replica).max_by_key(|wait| wait.end)
     }
 

@@ -4,6 +4,9 @@
 //! is down. But a coordinator always regards itself as alive. If it regards only two of three
 //! replicas as alive, its quorum therefore includes its own. With more replicas, one coordinator
 //! that regards all of them as alive is enough.
+//!
+//! The cluster takes 20 seconds to regard a dead node as down. Some coordinators can show at once
+//! that a quorum has left it out, because they count the messages of each node.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +18,7 @@ use crate::runtime::concurrent::try_join_all;
 use crate::values::SequenceName;
 
 /// If the ring is unknown, every node may be a replica. A large cluster then gets a single read.
-const MAX_COORDINATORS: usize = 8;
+pub(crate) const MAX_COORDINATORS: usize = 8;
 
 /// The reads that hear from a partition's replicas. They also repair the replicas that they use.
 #[derive(Clone, Debug)]
@@ -23,6 +26,8 @@ pub(crate) struct Hearing {
     pub(crate) partition: Partition,
     /// The coordinators, of which `None` stands for any.
     coordinators: Vec<Option<Uuid>>,
+    /// The replica without which a single quorum is enough.
+    silent: Option<Uuid>,
 }
 
 impl Hearing {
@@ -36,12 +41,19 @@ impl Hearing {
         let others: Vec<_> = replicas.difference(dispensable).copied().map(Some).collect();
         let is_addressable =
             others.len() < replicas.len() && (2..=MAX_COORDINATORS).contains(&others.len());
-        Self { partition, coordinators: if is_addressable { others } else { vec![None] } }
+        let coordinators = if is_addressable { others } else { vec![None] };
+        Self { partition, coordinators, silent: None }
+    }
+
+    /// Accepts one quorum that has provably left out the `silent` replica, if there is only one.
+    /// That quorum shares another replica with the quorum of every write.
+    pub(crate) fn or_quorum_without(self, silent: &BTreeSet<Uuid>) -> Self {
+        Self { silent: silent.first().copied().filter(|_| silent.len() == 1), ..self }
     }
 
     /// Plans the same reads for another `partition` that has the same replicas.
     pub(crate) fn of(&self, partition: Partition) -> Self {
-        Self { partition, coordinators: self.coordinators.clone() }
+        Self { partition, ..self.clone() }
     }
 
     /// Returns what each coordinator has found. A timeout is a failure, because the replica that
@@ -52,6 +64,17 @@ impl Hearing {
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Vec<Reply>, StoreError> {
+        // This comes first, because each read at `ALL` would block a thread of its coordinator.
+        if let (Some(silent), [coordinator @ Some(_), ..]) = (self.silent, &self.coordinators[..]) {
+            let (partition, coordinator) = (self.partition, *coordinator);
+            let read = ReplicaRead { partition, level: Level::Quorum, coordinator };
+            if let Some(reply) = replicas.read_without(silent, name, read, deadline).await?
+                && reply != Reply::Unavailable
+            {
+                return Ok(vec![reply]);
+            }
+        }
+
         let reads = self.coordinators.iter().map(|&coordinator| {
             let read = ReplicaRead { partition: self.partition, level: Level::All, coordinator };
             read_through(replicas, name, read, deadline)

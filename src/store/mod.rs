@@ -49,7 +49,7 @@ use uuid::Uuid;
 
 pub use self::cluster::Cluster;
 pub(crate) use self::cluster::{Checked, check_wrapped, is_derived_id};
-pub(crate) use self::hearing::{Hearing, not_down};
+pub(crate) use self::hearing::{Hearing, MAX_COORDINATORS, not_down};
 pub(crate) use self::internal::*;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::nodes::unwatchable;

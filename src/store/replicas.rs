@@ -79,6 +79,16 @@ pub trait Replicas: Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Reply>;
 
+    /// Like [`read_replicas`](Self::read_replicas), but returns `None` unless the coordinator shows
+    /// that the node `excluded` has taken no part in the read.
+    fn read_without<'a>(
+        &'a self,
+        excluded: Uuid,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Reply>>;
+
     /// Reads a row and its creation record, and returns the row.
     fn read_row_from_all<'a>(
         &'a self,

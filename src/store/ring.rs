@@ -14,6 +14,9 @@ use crate::values::SequenceName;
 
 const CHECKSUM: Crc<u64> = Crc::<u64>::new(&CRC_64_XZ);
 
+/// What a record from release 0.2.0 has in place of the checksum of the tokens.
+const UNKNOWN_TOKENS: u64 = 0;
+
 /// The position of a row in the ring.
 pub(crate) type Token = i64;
 
@@ -50,7 +53,8 @@ impl Ring {
 
         let replica_sets: BTreeMap<_, _> =
             by_replicas.into_iter().map(|(nodes, held)| (nodes, Rows(held.into()))).collect();
-        Some(Self { checksum: checksum(&replica_sets), replica_sets, token_of })
+        let checksum = Uuid::from_u64_pair(token_checksum(ranges), row_checksum(&replica_sets));
+        Some(Self { replica_sets, token_of, checksum })
     }
 
     /// Returns each set of nodes that holds the replicas of some rows, with those rows.
@@ -69,14 +73,33 @@ impl Ring {
         holders.map_or_default(|(nodes, _)| nodes.clone())
     }
 
-    /// Returns a value that changes whenever a row gets other replicas.
+    /// Returns the value that clients record. It must stay as `docs/formats.md` describes it.
     pub(crate) fn checksum(&self) -> Uuid {
         self.checksum
     }
+
+    /// Returns whether each row has the same replicas as in the ring with this `checksum`.
+    pub(crate) fn has_replicas_of(&self, checksum: Uuid) -> bool {
+        self.checksum.as_u64_pair().1 == checksum.as_u64_pair().1
+    }
+
+    /// Returns whether the ring with this `checksum` is known to have had other tokens. A node that
+    /// is added or removed changes them, whereas a replacement keeps them.
+    pub(crate) fn has_other_tokens_than(&self, checksum: Uuid) -> bool {
+        let (tokens, _) = checksum.as_u64_pair();
+        tokens != UNKNOWN_TOKENS && tokens != self.checksum.as_u64_pair().0
+    }
 }
 
-/// Clients store the result, so this must stay as `docs/formats.md` describes it.
-fn checksum(replica_sets: &BTreeMap<BTreeSet<Uuid>, Rows>) -> Uuid {
+fn token_checksum(ranges: &BTreeMap<Token, BTreeSet<Uuid>>) -> u64 {
+    let mut digest = CHECKSUM.digest();
+    for token in ranges.keys() {
+        digest.update(&token.to_be_bytes());
+    }
+    digest.finalize()
+}
+
+fn row_checksum(replica_sets: &BTreeMap<BTreeSet<Uuid>, Rows>) -> u64 {
     let mut digest = CHECKSUM.digest();
     for (nodes, Rows(ranges)) in replica_sets {
         for node in nodes {
@@ -87,7 +110,7 @@ fn checksum(replica_sets: &BTreeMap<BTreeSet<Uuid>, Rows>) -> Uuid {
             digest.update(&last.to_be_bytes());
         }
     }
-    Uuid::from_u64_pair(0, digest.finalize())
+    digest.finalize()
 }
 
 /// The rows in one or more ranges, each of which has a first and a last token.
@@ -148,19 +171,24 @@ mod tests {
     }
 
     #[test]
-    fn the_checksum_changes_exactly_if_a_row_has_other_replicas() {
+    fn the_checksum_shows_whether_rows_have_moved_and_whether_tokens_have_changed() {
         let original = ring(&[(10, &[1, 2]), (20, &[2, 3])]).checksum();
-        assert_eq!(
-            original.to_string(),
-            "00000000-0000-0000-dfc6-6446cb208174",
-            "the stored form has changed"
-        );
+        assert_eq!(original.to_string(), "21e683b8-a3e2-201f-dfc6-6446cb208174");
+        let without_tokens = "00000000-0000-0000-dfc6-6446cb208174".parse().unwrap();
 
-        assert_eq!(ring(&[(5, &[1, 2]), (10, &[1, 2]), (20, &[2, 3])]).checksum(), original);
-        assert_eq!(ring(&[(10, &[1, 2]), (20, &[2, 3]), (i64::MAX, &[1, 2])]).checksum(), original);
-        assert_ne!(ring(&[(11, &[1, 2]), (20, &[2, 3])]).checksum(), original);
-        assert_ne!(ring(&[(10, &[1, 2]), (20, &[2, 4])]).checksum(), original);
-        assert_ne!(ring(&[(10, &[2, 3]), (20, &[1, 2])]).checksum(), original);
+        for (ring, has_same_replicas, has_other_tokens) in [
+            (ring(&[(10, &[1, 2]), (20, &[2, 3])]), true, false),
+            (ring(&[(5, &[1, 2]), (10, &[1, 2]), (20, &[2, 3])]), true, true),
+            (ring(&[(10, &[1, 2]), (20, &[2, 3]), (i64::MAX, &[1, 2])]), true, true),
+            (ring(&[(11, &[1, 2]), (20, &[2, 3])]), false, true),
+            (ring(&[(10, &[1, 2]), (20, &[2, 4])]), false, false),
+            (ring(&[(10, &[2, 3]), (20, &[1, 2])]), false, false),
+        ] {
+            assert_eq!(ring.has_replicas_of(original), has_same_replicas, "{ring:?}");
+            assert_eq!(ring.has_replicas_of(without_tokens), has_same_replicas, "{ring:?}");
+            assert_eq!(ring.has_other_tokens_than(original), has_other_tokens, "{ring:?}");
+            assert!(!ring.has_other_tokens_than(without_tokens));
+        }
     }
 
     #[test]

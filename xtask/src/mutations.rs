@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 199] = [
+const MUTATIONS: [(&str, CaughtBy); 201] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("ceiling-advance-before-sync", CaughtBy::RuleTests),
@@ -127,6 +127,7 @@ const MUTATIONS: [(&str, CaughtBy); 199] = [
     ("heartbeat-ignores-epoch", CaughtBy::ClaimSimulation),
     ("heartbeat-unchecked", CaughtBy::ClaimSimulation),
     ("hint-raises-watermark", CaughtBy::Simulation),
+    ("inbound-scheduled-ignored", CaughtBy::StatementTests),
     ("journal-kept-to-instance", CaughtBy::RuleTests),
     ("journal-unpublished", CaughtBy::RuleTests),
     ("key-conflict-claimed", CaughtBy::KeySimulation),
@@ -180,10 +181,6 @@ const MUTATIONS: [(&str, CaughtBy); 199] = [
     ("open-ignores-lost-change", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
     ("partial-row-adopted", CaughtBy::RuleTests),
-    ("pass-early-beside-suspect", CaughtBy::RuleTests),
-    ("pass-early-omitted", CaughtBy::RuleTests),
-    ("pass-early-outlasts-start", CaughtBy::RuleTests),
-    ("pass-early-too-soon", CaughtBy::RuleTests),
     ("pass-recorded-early", CaughtBy::RuleTests),
     ("pass-unawaited", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),
@@ -200,6 +197,7 @@ const MUTATIONS: [(&str, CaughtBy); 199] = [
     ("repair-skips-key", CaughtBy::ClaimSimulation),
     ("replacements-only-copy-skipped", CaughtBy::RuleTests),
     ("replacements-pass-unsynced", CaughtBy::RuleTests),
+    ("replacements-taken-for-additions", CaughtBy::RuleTests),
     ("replacements-unseen", CaughtBy::RuleTests),
     ("replicas-evidence-unshared", CaughtBy::RuleTests),
     ("replicas-lagging-write-owned", CaughtBy::RuleTests),
@@ -222,6 +220,10 @@ const MUTATIONS: [(&str, CaughtBy); 199] = [
     ("ring-start-times-recorded-early", CaughtBy::RuleTests),
     ("ring-unrecorded", CaughtBy::RuleTests),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
+    ("rolling-gap-ignored", CaughtBy::RuleTests),
+    ("rolling-one-coordinator", CaughtBy::RuleTests),
+    ("rolling-pass-omitted", CaughtBy::RuleTests),
+    ("rolling-start-unprobed", CaughtBy::RuleTests),
     ("scope-unchecked", CaughtBy::RuleTests),
     ("signs-ignored", CaughtBy::RuleTests),
     ("signs-read-after-recovery", CaughtBy::RuleTests),

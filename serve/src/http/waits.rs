@@ -52,9 +52,7 @@ pub(super) async fn explain(
 fn waiting(name: &str, cause: WaitingFor) -> Response {
     let (value, awaited, seconds) = match cause {
         WaitingFor::Disks => ("disks", "for the cluster's disks", 15),
-        WaitingFor::Replica => {
-            ("replica", "until the cluster regards a replica that does not respond as down", 20)
-        }
+        WaitingFor::Replica => ("replica", "until a replica responds, or is known to be down", 20),
     };
     let detail = format!(
         "the next IDs of `{name}` are waiting {awaited}, which takes about {seconds} seconds with \
@@ -85,7 +83,7 @@ mod tests {
         let short = Duration::from_secs(2);
         for (cause, header, text) in [
             (WaitingFor::Disks, "disks", "`orders` are waiting for the cluster's disks"),
-            (WaitingFor::Replica, "replica", "`orders` are waiting until the cluster regards"),
+            (WaitingFor::Replica, "replica", "`orders` are waiting until a replica responds"),
         ] {
             let began = Instant::now();
             let response = respond(Some(short), Some(cause)).await;

@@ -370,17 +370,17 @@ impl Guard {
         lock(&self.state).progress.is_settled()
     }
 
-    /// Returns whether each skip that is due has failed, or only waits for the disks.
-    pub(super) fn is_swept(&self) -> bool {
-        lock(&self.state).progress.is_swept()
+    /// Returns whether skips are due, and none of them has failed.
+    pub(super) fn is_skipping_without_failure(&self) -> bool {
+        lock(&self.state).progress.is_skipping_without_failure()
     }
 
     pub(super) fn is_released(&self, name: &SequenceName) -> bool {
         lock(&self.state).is_released(Some(name))
     }
 
-    pub(super) fn set_swept(&self, losses: &Losses) {
-        self.proceed(losses, Progress::sweep);
+    pub(super) fn set_failed(&self, losses: &Losses) {
+        self.proceed(losses, Progress::fail);
     }
 
     /// Lets the reservations of a sequence continue after `losses`.

@@ -30,8 +30,8 @@ pub(super) struct Skips {
     pub(super) new_nodes: BTreeSet<Uuid>,
     /// The sequences that have skipped since their latest loss.
     released: BTreeSet<SequenceName>,
-    /// Whether each remaining skip has failed, or only waits for the disks.
-    is_swept: bool,
+    /// Whether an attempt to make all skips has failed.
+    has_failed: bool,
     /// Whether the handle was settled before these losses.
     follow_settlement: bool,
 }
@@ -52,7 +52,7 @@ impl Progress {
         Arc::make_mut(&mut skips.rows).add_all(&finding.lost);
         skips.new_nodes.extend(&finding.new_nodes);
         skips.released.retain(|name| finding.lost.latest(token_of(name)).is_none());
-        skips.is_swept = false;
+        skips.has_failed = false;
         *self = Self::Skipping(skips);
     }
 
@@ -63,10 +63,10 @@ impl Progress {
         }
     }
 
-    /// Notes that every skip has been tried.
-    pub(super) fn sweep(&mut self) {
+    /// Notes that a skip has failed.
+    pub(super) fn fail(&mut self) {
         if let Self::Skipping(skips) = self {
-            skips.is_swept = true;
+            skips.has_failed = true;
         }
     }
 
@@ -83,8 +83,8 @@ impl Progress {
         matches!(self, Self::Settled)
     }
 
-    pub(super) fn is_swept(&self) -> bool {
-        self.skips().is_none_or(|skips| skips.is_swept)
+    pub(super) fn is_skipping_without_failure(&self) -> bool {
+        self.skips().is_some_and(|skips| !skips.has_failed)
     }
 
     /// Returns whether a loss has occurred after the handle had dealt with all earlier restarts.

@@ -2,12 +2,14 @@
 //!
 //! `skip.rs` makes the skip of one sequence, and `decision.rs` chooses its target. This file decides
 //! when, and `schedule.rs` in which order. `records.rs` shares the result with other clients. A
-//! sequence that cannot skip is stopped. `pass.rs` deals with the restarts that need no skip.
+//! sequence that cannot skip is stopped. `pass.rs` and `absence.rs` deal with the restarts that
+//! need no skip.
 //!
 //! After restarts that may have lost writes (`Losses`), the guard pauses each affected sequence
 //! until this file *releases* it. A *stop* differs from that pause: a client has found something
 //! wrong with the sequence itself.
 
+mod absence;
 mod decision;
 mod only_copy;
 mod pass;
@@ -18,7 +20,7 @@ mod skip;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join3};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -79,8 +81,8 @@ impl Worker {
             // The interrupted recoveries are no longer active.
             lock(&self.active).clear();
         }
-        join4(self.serve_callers(), self.sweep_when_due(), self.pass_when_due(), self.pass_early())
-            .await;
+        let passes = join(self.pass_when_due(), self.follow_absences());
+        join3(self.serve_callers(), self.sweep_when_due(), passes).await;
     }
 
     async fn sweep_when_due(&self) {
@@ -131,7 +133,7 @@ impl Worker {
             return Ok(());
         }
         self.save_nodes(losses, saved).await?;
-        let swept = self.sweep(self.queue().due(), losses, || ()).await;
+        let swept = self.sweep(self.queue().due(), losses).await;
         swept.and(self.save_ring(losses).await)
     }
 
@@ -140,12 +142,11 @@ impl Worker {
         let used = BTreeSet::from_iter(self.store.tracked_names());
         let others = async {
             let names = self.names_in_service().await?;
-            self.sweep(&names - &used, losses, || self.guard.set_swept(losses)).await
+            self.sweep(&names - &used, losses).await
         };
 
-        let (skipped, others) = join(self.sweep(used.clone(), losses, || ()), others).await;
-        self.guard.set_swept(losses);
-        skipped.and(others)?;
+        let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
+        skipped.and(others).inspect_err(|_| self.guard.set_failed(losses))?;
         self.guard.release_all(losses);
         Ok(())
     }

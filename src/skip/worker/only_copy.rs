@@ -5,7 +5,7 @@ use tokio::time::Instant;
 use super::Worker;
 use crate::crashes::Losses;
 use crate::error::Error;
-use crate::evidence::Journal;
+use crate::evidence::{Journal, Kind};
 use crate::runtime::concurrent::try_join_all;
 use crate::store::{
     Hearing, Level, Nodes, Partition, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind,
@@ -81,11 +81,15 @@ impl Worker {
         if new.is_empty() || 2 * unheard.len() <= nodes.replica_count(&replicas) {
             return Ok(false);
         }
-        self.has_departed_nodes(&nodes).await
+
+        // A node that was only added has taken over the copies of others.
+        let recorded = self.catalog().read_entry(Kind::Ring, &Kind::Ring.name()).await?;
+        let rings = nodes.ring.as_ref().zip(recorded);
+        let are_added = rings.is_some_and(|(ring, entry)| ring.has_other_tokens_than(entry.tag));
+        Ok(!are_added && self.has_departed_nodes(&nodes).await?)
     }
 
-    /// Returns whether a new node may have replaced another. One that has only been added takes over
-    /// the copies of others.
+    /// Returns whether a node that clients have recorded has left the cluster.
     pub(super) async fn has_departed_nodes(&self, nodes: &Nodes) -> Result<bool, Error> {
         self.catalog().with_journal(|journal| Journal::has_departed_nodes(journal, nodes)).await
     }

@@ -4,33 +4,25 @@
 //! would spread it, but an idle row stays stale until that replica is down too, and the others then
 //! grant the same IDs again. `crashes/passes.rs` decides which *passes* are due.
 
-use std::collections::BTreeSet;
 use std::future::ready;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::Worker;
 use crate::catalog::CONCURRENT_READS;
-use crate::crashes::{POLL_INTERVAL, POLL_TIMEOUT, Pass};
+use crate::crashes::{POLL_INTERVAL, Pass};
 use crate::error::Error;
 use crate::evidence::{Kind, name_of};
-use crate::runtime::concurrent::{join_all, try_join_all, try_join_limited};
+use crate::runtime::concurrent::{try_join_all, try_join_limited};
 use crate::store::{
-    Level, Nodes, Partition, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind, StoreFuture,
+    Level, Nodes, ReplicaRead, Replicas, Reply, StoreError, StoreErrorKind, StoreFuture,
 };
 use crate::values::SequenceName;
 
 /// The longest pause after a pass has failed.
-const MAX_PAUSE: Duration = Duration::from_secs(30);
-/// The pause between two tests of whether a silent node serves as a replica.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// The time from that node's first answer to its pass. Its uptime must later prove that the pass has
-/// followed its start, and rounding can hide this much of it.
-const EARLY_PASS_DELAY: Duration = Duration::from_secs(2);
-/// How many names are tried to find a row of a certain node.
-const PROBE_NAMES: u32 = 10_000;
+pub(super) const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 impl Worker {
     /// Makes each pass that becomes due, until the future is dropped.
@@ -48,35 +40,6 @@ impl Worker {
                 self.guard.end_recording();
                 self.await_other_nodes(&pass.nodes, pause).await;
                 pause = MAX_PAUSE.min(2 * pause);
-            }
-        }
-    }
-
-    /// Makes a pass for each silent node that serves as a replica again, until the future is
-    /// dropped. Without it, a quick rolling restart would make sequences skip.
-    pub(super) async fn pass_early(&self) {
-        let Some(replicas) = self.store.store().replicas() else { return };
-        let mut were_down = BTreeSet::new();
-
-        loop {
-            sleep(PROBE_INTERVAL).await;
-            let may_lose = !self.guard.sync_time().is_zero();
-            let Some(nodes) = self.guard.latest_poll().filter(|_| may_lose) else { continue };
-
-            let silent = nodes.silent_ids();
-            were_down.retain(|id| silent.contains(id));
-            let probes = join_all(silent.iter().map(|id| is_serving(replicas, &nodes, *id))).await;
-            let due = Instant::now() + EARLY_PASS_DELAY;
-
-            for (id, is_serving) in silent.into_iter().zip(probes) {
-                if !is_serving {
-                    were_down.insert(id);
-                } else if were_down.remove(&id) {
-                    sleep_until(due).await;
-                    if let Some(pass) = self.guard.early_pass(id) {
-                        self.make_pass(&pass).await;
-                    }
-                }
             }
         }
     }
@@ -152,15 +115,11 @@ impl Worker {
             let is_affected = pass.ring_changes.is_some() || !holders.is_disjoint(&pass.targets);
 
             // A silent replica is not steady, so the pass closes no start that depends on it.
-            let is_absent = |id: &Uuid| pass.nodes.is_silent(*id) && !pass.is_early_for(*id);
+            let is_absent = |id: &Uuid| pass.nodes.is_silent(*id);
             let level = if holders.iter().any(is_absent) { Level::Quorum } else { Level::All };
             is_affected.then_some(ReplicaRead { partition, level, coordinator: None })
         });
-        // Any failure counts. A node that has just returned may not know the table yet.
-        let send = |read| async move {
-            self.catalog().retry(&|until| Box::pin(require(replicas, name, read, until))).await
-        };
-        try_join_all(Vec::from_iter(reads.map(send))).await?;
+        try_join_all(Vec::from_iter(reads.map(|read| self.require(replicas, name, read)))).await?;
 
         // A new replica may also lack data that has long been on the disks of the others.
         if pass.ring_changes.is_some() {
@@ -200,42 +159,23 @@ impl Worker {
         };
         self.catalog().retry(&|until| Box::pin(read(until))).await
     }
-}
 
-/// Sends a read, and fails unless enough replicas are up.
-async fn require(
-    replicas: &dyn Replicas,
-    name: &SequenceName,
-    read: ReplicaRead,
-    deadline: Instant,
-) -> Result<(), StoreError> {
-    match replicas.read_replicas(name, read, deadline).await? {
-        Reply::Unavailable => Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down")),
-        Reply::Absent | Reply::Found(_) => Ok(()),
+    /// Sends a read, and fails unless enough replicas are up. Any failure counts, because a node
+    /// that has just returned may not know the table yet.
+    pub(super) async fn require(
+        &self,
+        replicas: &dyn Replicas,
+        name: &SequenceName,
+        read: ReplicaRead,
+    ) -> Result<(), Error> {
+        let send = |until| async move {
+            match replicas.read_replicas(name, read, until).await? {
+                Reply::Unavailable => {
+                    Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down"))
+                }
+                Reply::Absent | Reply::Found(_) => Ok(()),
+            }
+        };
+        self.catalog().retry(&|until| Box::pin(send(until))).await
     }
-}
-
-/// Returns whether a silent node answers a read at `ALL`. The row need not exist.
-async fn is_serving(replicas: &dyn Replicas, nodes: &Nodes, id: Uuid) -> bool {
-    let Some(name) = probe_name(nodes, id) else { return false };
-    let read = ReplicaRead { partition: Partition::Row, level: Level::All, coordinator: None };
-    require(replicas, &name, read, Instant::now() + POLL_TIMEOUT).await.is_ok()
-}
-
-/// Returns the name of a row of which this node is the only silent replica.
-fn probe_name(nodes: &Nodes, id: Uuid) -> Option<SequenceName> {
-    let silent = nodes.silent_ids();
-    let depends_on_node = |replicas: &BTreeSet<Uuid>| replicas.intersection(&silent).eq([&id]);
-
-    // While most of the cluster is down, no name would do.
-    let exists = match &nodes.ring {
-        Some(ring) => ring.replica_sets().any(|(replicas, _)| depends_on_node(replicas)),
-        None => silent.len() == 1,
-    };
-    if !exists {
-        return None;
-    }
-
-    let mut names = (0..PROBE_NAMES).flat_map(|number| SequenceName::new(format!("probe{number}")));
-    names.find(|name| depends_on_node(&nodes.replicas_of(Partition::Row, name)))
 }

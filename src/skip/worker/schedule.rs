@@ -6,7 +6,6 @@
 //! limited number of places for concurrent recoveries.
 
 use std::collections::BTreeSet;
-use std::future::ready;
 use std::sync::Mutex;
 
 use futures_util::{StreamExt as _, stream};
@@ -47,12 +46,10 @@ impl Worker {
     }
 
     /// Recovers `names`, several at a time. If any of them fail, returns the latest error.
-    /// Calls `on_written` when the remaining ones only wait for the disks.
     pub(super) async fn sweep(
         &self,
         names: BTreeSet<SequenceName>,
         losses: &Losses,
-        on_written: impl FnOnce(),
     ) -> Result<(), Error> {
         let permits = &Semaphore::new(CONCURRENCY as usize);
         let failures = &Mutex::new(Vec::new());
@@ -63,17 +60,8 @@ impl Worker {
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
 
-        // A recovery gives up its permit before it waits for the disks.
-        let end = stream::once(async {
-            drop(permits.acquire_many(CONCURRENCY).await);
-            on_written();
-            None
-        });
-
         let recoveries = stream::iter(names)
-            .then(|name| async { Some((name, permits.acquire().await.ok())) })
-            .chain(end)
-            .filter_map(ready)
+            .then(|name| async { (name, permits.acquire().await.ok()) })
             .for_each_concurrent(None, |(name, mut permit)| async move {
                 // After this many failures, the store is probably unavailable. Leave out the
                 // remaining sequences, which would each wait for their timeout too.

@@ -11,6 +11,7 @@ mod connection;
 mod executor;
 mod failure;
 mod identify;
+mod inbound;
 mod introspection;
 mod list;
 mod liveness;
@@ -45,6 +46,7 @@ use self::connection::datacenters::connect_remaining;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
 use self::executor::{Executor, rows_of};
+use self::inbound::Inbound;
 pub(crate) use self::internal::*;
 use self::liveness::Liveness;
 use self::rows::{Counter, Creation, Lease};
@@ -92,6 +94,7 @@ pub struct CqlStore {
     executor: Arc<Executor>,
     discovery: Arc<Discovery>,
     signs: Arc<LatestSigns>,
+    inbound: Arc<Inbound>,
     location: Arc<str>,
     login: Option<Login>,
 }
@@ -138,7 +141,14 @@ impl CqlStore {
 
         let login = Login::of(&options);
         let location = options.location().into();
-        Ok(Self { executor, discovery, signs: Arc::default(), location, login })
+        Ok(Self {
+            executor,
+            discovery,
+            signs: Arc::default(),
+            inbound: Arc::default(),
+            location,
+            login,
+        })
     }
 
     /// Creates a store on an existing session. Sends no request, so an unsupported server is
@@ -295,7 +305,14 @@ impl CqlStore {
 
         let executor = Arc::new(Executor::new(session, liveness, tables, timeout));
         let discovery = Discovery::new(executor.clone());
-        Self { location: location.into(), executor, discovery, signs: Arc::default(), login: None }
+        Self {
+            location: location.into(),
+            executor,
+            discovery,
+            signs: Arc::default(),
+            inbound: Arc::default(),
+            login: None,
+        }
     }
 }
 

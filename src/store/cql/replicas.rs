@@ -14,6 +14,7 @@ use uuid::Uuid;
 use super::executor::Executor;
 use super::rows::{Counter, Creation, CreationFromAll, Lease, OwnedRow};
 use super::schema::check::read_meta;
+use super::schema::query::Query;
 use super::statements::Action;
 use super::{CqlStore, ceilings, list};
 use crate::runtime::lock;
@@ -102,6 +103,23 @@ impl Replicas for CqlStore {
                 return Err(StoreError::new(StoreErrorKind::NotApplied, message));
             };
             read_partition(&via.executor, Some(&via.node), name, read, deadline).await
+        })
+    }
+
+    fn read_without<'a>(
+        &'a self,
+        excluded: Uuid,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Reply>> {
+        Box::pin(async move {
+            let find = |id| lock(&self.discovery.coordinators).get(&id).cloned();
+            let Some(via) = read.coordinator.and_then(find) else { return Ok(None) };
+
+            let coordinator = || Query::new(&via.executor, deadline).on_node(&via.node);
+            let read = read_partition(&via.executor, Some(&via.node), name, read, deadline);
+            self.inbound.read_without(excluded, coordinator, Box::pin(read)).await
         })
     }
 

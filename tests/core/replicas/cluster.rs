@@ -88,6 +88,8 @@ pub(super) struct State {
     pub(super) removed: BTreeSet<usize>,
     /// The running node that each of these coordinators wrongly regards as down.
     pub(super) regarded_as_down: BTreeMap<usize, usize>,
+    /// Whether coordinators show which nodes they have heard from, as since Cassandra 4.0.
+    pub(super) counts_messages: bool,
     /// Makes any coordinator that a client has not chosen regard some replica as down.
     pub(super) fails_at_all: bool,
     /// These imitate a coordinator that does not know the tables yet.
@@ -260,6 +262,7 @@ impl Cluster {
             removed: BTreeSet::new(),
             deaf: BTreeSet::new(),
             regarded_as_down: BTreeMap::new(),
+            counts_messages: false,
             fails_at_all: false,
             rejects_replica_reads: false,
             rejects_next_watermark_read: false,
@@ -708,6 +711,28 @@ impl Replicas for Cluster {
                 }
             };
             Ok(found.map_or(Reply::Absent, Reply::Found))
+        })
+    }
+
+    fn read_without<'a>(
+        &'a self,
+        excluded: Uuid,
+        name: &'a SequenceName,
+        read: ReplicaRead,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Reply>> {
+        let is_quiet = move || {
+            let state = self.state();
+            let node = state.host_ids.iter().position(|id| *id == excluded).unwrap();
+            state.started[node].is_none() || state.frozen.contains(&node)
+        };
+        Box::pin(async move {
+            if !self.state().counts_messages {
+                return Ok(None);
+            }
+            let was_quiet = is_quiet();
+            let reply = self.read_replicas(name, read, deadline).await?;
+            Ok((was_quiet && is_quiet()).then_some(reply))
         })
     }
 

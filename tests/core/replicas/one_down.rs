@@ -81,16 +81,15 @@ async fn s37_a_sequence_that_waits_for_a_replica_does_not_keep_a_server_from_sta
 }
 
 #[tokio::test(start_paused = true)]
-async fn s38_a_dead_node_gets_its_pass_when_it_returns() {
+async fn s38_a_dead_node_gets_its_pass_when_it_returns_too_soon_for_an_earlier_one() {
     let cluster = Cluster::start().await;
-    let _server = cluster.serve("orders").await;
     cluster.stop_node(0);
     cluster.state().tables[0] = Tables::default();
-    cluster.state().started[1] = Some(cluster.now());
     sleep(2 * MINUTE).await;
 
+    let _server = cluster.serve("orders").await;
     cluster.state().slowest = Some(0);
-    cluster.start_nodes().await;
+    cluster.state().started[0] = Some(cluster.now());
     sleep(10 * SECOND).await;
     assert_eq!(cluster.snapshot(0).definitions.len(), NAMES.len());
 }

@@ -130,8 +130,6 @@ pub fn cluster() -> Command {
 pub struct Fault {
     node: usize,
     undo: &'static str,
-    /// Options that override those of a node that is restarted.
-    java_options: Option<&'static str>,
 }
 
 impl Fault {
@@ -145,22 +143,14 @@ impl Fault {
         Self::new("kill", node, "start")
     }
 
-    /// Makes the restart wait for gossip to settle before the node accepts clients. That is
-    /// Cassandra's default, which the test nodes otherwise turn off to start sooner.
-    pub fn with_gossip_wait(mut self) -> Self {
-        self.java_options = Some("-Dcassandra.skip_wait_for_gossip_to_settle=-1");
-        self
-    }
-
     fn new(verb: &str, node: usize, undo: &'static str) -> Self {
-        let fault = Self { node, undo, java_options: None };
+        let fault = Self { node, undo };
         fault.run(verb);
         fault
     }
 
     fn run(&self, verb: &str) {
-        let options = self.java_options.map(|options| ("_JAVA_OPTIONS", options));
-        let status = cluster().args([verb, &self.node.to_string()]).envs(options).status().unwrap();
+        let status = cluster().args([verb, &self.node.to_string()]).status().unwrap();
         assert!(status.success() || panicking(), "cluster {verb} {}: {status}", self.node);
     }
 }

@@ -3,7 +3,9 @@
 use crate::ceiling::{commands, conversion, late_start, replicas};
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{changes, claims, crash, keys, lease, moves, ring, rollback, sequence};
+use crate::{
+    absence, changes, claims, crash, inbound, keys, lease, moves, ring, rollback, sequence,
+};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
@@ -17,6 +19,10 @@ pub fn render() -> Result<String, &'static str> {
     sections(crash::SUITE.sections, &mut parts)?;
     parts.push(include_str!("ring/preface.md").to_owned());
     sections(ring::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("absence/preface.md").to_owned());
+    sections(absence::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("inbound/preface.md").to_owned());
+    sections(inbound::SUITE.sections, &mut parts)?;
     parts.push(include_str!("ceiling/replicas/preface.md").to_owned());
     sections(replicas::SUITE.sections, &mut parts)?;
     parts.push(include_str!("ceiling/late_start/preface.md").to_owned());

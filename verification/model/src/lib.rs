@@ -1,7 +1,7 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`ring`], [`ceiling`], [`moves`], [`claims`],
-//! [`changes`] and [`lease`] models are explored exhaustively.
+//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`ring`], [`absence`], [`inbound`],
+//! [`ceiling`], [`moves`], [`claims`], [`changes`] and [`lease`] models are explored exhaustively.
 //!
 //! The [`checker`] verifies their invariants under the rules of
 //! `docs/design.md`, then breaks each rule in turn and finds the shortest counterexample. The
@@ -20,12 +20,14 @@
 //! | `cases` | Rule variants and their expected outcomes |
 //! | `trace` | The text of counterexamples |
 
+pub mod absence;
 pub mod ceiling;
 pub mod changes;
 pub mod checker;
 pub mod claims;
 pub mod crash;
 pub mod document;
+pub mod inbound;
 pub mod keys;
 pub mod lease;
 pub mod moves;

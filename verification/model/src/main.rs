@@ -9,7 +9,8 @@ use lamport_seq_model::ceiling::{commands, conversion, late_start, replicas};
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
 use lamport_seq_model::{
-    changes, claims, crash, document, keys, lease, moves, ring, rollback, sequence,
+    absence, changes, claims, crash, document, inbound, keys, lease, moves, ring, rollback,
+    sequence,
 };
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
@@ -85,6 +86,8 @@ fn run_crashes(args: &Args) -> Vec<bool> {
     [
         run(&crash::SUITE, args),
         run(&ring::SUITE, args),
+        run(&absence::SUITE, args),
+        run(&inbound::SUITE, args),
         run(&replicas::SUITE, args),
         run(&late_start::SUITE, args),
         run(&commands::SUITE, args),

@@ -8,7 +8,9 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{changes, claims, crash, document, keys, moves, ring, rollback, sequence};
+use lamport_seq_model::{
+    absence, changes, claims, crash, document, inbound, keys, moves, ring, rollback, sequence,
+};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -131,6 +133,14 @@ fn a_ring_that_changes_back_can_hide_a_crash() {
 }
 
 #[test]
+fn observations_of_a_silent_node_hold_and_need_each_rule() {
+    assert_holds(&absence::SUITE);
+    assert_holds(&inbound::SUITE);
+    assert_flaws_are_needed(&absence::SUITE);
+    assert_flaws_are_needed(&inbound::SUITE);
+}
+
+#[test]
 fn ceiling_properties_hold() {
     assert_holds(&replicas::SUITE);
     assert_holds(&late_start::SUITE);
@@ -216,6 +226,8 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&keys::SUITE),
         names(&crash::SUITE),
         names(&ring::SUITE),
+        names(&absence::SUITE),
+        names(&inbound::SUITE),
         names(&replicas::SUITE),
         names(&late_start::SUITE),
         names(&commands::SUITE),
@@ -263,6 +275,8 @@ fn the_design_links_to_every_case() {
         names(&keys::SUITE).0,
         names(&crash::SUITE).0,
         names(&ring::SUITE).0,
+        names(&absence::SUITE).0,
+        names(&inbound::SUITE).0,
         names(&replicas::SUITE).0,
         names(&late_start::SUITE).0,
         names(&commands::SUITE).0,

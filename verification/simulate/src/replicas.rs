@@ -47,6 +47,17 @@ impl Replicas for SimulatedConnection {
         })
     }
 
+    /// The simulated nodes count no messages, like those of Cassandra 3.11.
+    fn read_without<'a>(
+        &'a self,
+        _: Uuid,
+        _: &'a SequenceName,
+        _: ReplicaRead,
+        _: Instant,
+    ) -> StoreFuture<'a, Option<Reply>> {
+        Box::pin(async { Ok(None) })
+    }
+
     fn read_row_from_all<'a>(
         &'a self,
         name: &'a SequenceName,

@@ -122,6 +122,7 @@ async fn simulate(seed: u64) -> usize {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (nodes, replicas) = LAYOUTS[usize::try_from(seed).unwrap() % LAYOUTS.len()];
     let large = Large::start(nodes, replicas).await;
+    large.cluster.state().counts_messages = !seed.is_multiple_of(3);
     if rng.bool() {
         large.cluster.state().skews = (0..nodes).map(|_| rng.i64(0..90)).collect();
     }

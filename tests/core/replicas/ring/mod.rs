@@ -8,6 +8,7 @@ mod leases;
 mod many_replicas;
 mod renewals;
 mod replacements;
+mod rolling;
 mod rules;
 mod runs;
 mod simulation;
@@ -45,6 +46,8 @@ struct Large {
     /// The nodes in the order of the ring.
     order: Mutex<Vec<usize>>,
     replicas: usize,
+    /// Is subtracted from all tokens, which then differ as if nodes had been added or removed.
+    shift: u64,
 }
 
 impl Large {
@@ -56,7 +59,8 @@ impl Large {
     async fn declared(nodes: usize, replicas: usize, protection: Declaration) -> Self {
         let cluster = Cluster::with_nodes(nodes);
         let disks = Arc::new(Mutex::new(vec![Tables::default(); nodes]));
-        let large = Self { cluster, disks, order: Mutex::new((0..nodes).collect()), replicas };
+        let order = Mutex::new((0..nodes).collect());
+        let large = Self { cluster, disks, order, replicas, shift: 0 };
         large.place_rows();
 
         let catalog = Catalog::new(&large.cluster.connect());
@@ -73,7 +77,8 @@ impl Large {
         let mut ranges = BTreeMap::new();
         for first in 0..order.len() {
             let holders = order.iter().cycle().skip(first).take(self.replicas);
-            let last_token = i64::MIN.saturating_add_unsigned(width * (first as u64 + 1));
+            let last_token =
+                i64::MIN.saturating_add_unsigned(width * (first as u64 + 1) - self.shift);
             ranges.insert(last_token, holders.map(|node| state.host_ids[*node]).collect());
         }
         state.ring = Ring::new(&ranges, token_of).map(Arc::new);

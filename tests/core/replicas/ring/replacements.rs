@@ -34,6 +34,21 @@ async fn s25_two_replacements_without_a_pass_stop_the_sequence() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s25_nodes_that_are_added_and_decommissioned_without_a_client_stop_nothing() {
+    for is_one_down in [false, true] {
+        let (mut large, text) = Large::with_long_gap(3).await;
+        // Each new node has other tokens, and gets the copy of the node that it relieves.
+        large.shift = 1;
+        large.replace(0, 0);
+        large.replace(1, 1);
+        if is_one_down {
+            large.lose_power(&[2]);
+        }
+        assert!(large.alloc(&text).await.unwrap() > 3_000_000);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn s25_a_replacement_beside_a_restart_skips_from_the_last_copy() {
     let (large, text) = Large::with_long_gap(3).await;
     large.replace(0, 2);

@@ -4,6 +4,13 @@ use test_support::assert_contains;
 
 use super::*;
 
+impl Large {
+    /// Kills a command after it has begun the skips, but before they are on disk.
+    async fn interrupt_alloc(&self, text: &str) {
+        tokio::time::timeout(3 * SECOND, self.alloc(text)).await.unwrap_err();
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn s24_only_the_rows_of_both_crashed_nodes_skip() {
     for has_server in [false, true] {
@@ -17,8 +24,8 @@ async fn s24_only_the_rows_of_both_crashed_nodes_skip() {
 
         large.crash(&[1, 2]).await;
         let began = Instant::now();
-        assert_eq!(large.alloc(&beside).await.unwrap(), 1);
-        assert_eq!(large.alloc(&small_beside).await.unwrap(), 1);
+        assert_eq!(large.take(&beside, 1).await.unwrap(), 1);
+        assert_eq!(large.take(&small_beside, 1).await.unwrap(), 1);
         assert!(began.elapsed() < 5 * SECOND, "a row without a loss has waited for the disks");
 
         assert_eq!(large.skips(&on_both).await, 1);
@@ -180,7 +187,7 @@ async fn s24_a_command_for_another_row_records_no_start_time_before_the_skip() {
     let on_both = large.used_on(0).await;
 
     large.crash(&[0, 1]).await;
-    assert_eq!(large.skips(&beside).await, 0);
+    large.interrupt_alloc(&beside).await;
     assert!(!large.has_recorded(0) && !large.has_recorded(1));
     assert_eq!(large.skips(&on_both).await, 1);
 }
@@ -202,30 +209,7 @@ async fn s24_no_start_time_is_recorded_while_its_partner_is_out_of_reach() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s24_short_commands_together_finish_the_skips() {
-    let large = Large::start(6, 3).await;
-    let beside = large.create_on(3, Definition::default()).await;
-    let mut on_both = Vec::new();
-    for _ in 0..10 {
-        on_both.push(large.used_on(0).await);
-    }
-    large.crash(&[0, 1]).await;
-
-    for _ in 0..3 {
-        let began = Instant::now();
-        assert_eq!(large.skips(&beside).await, 0);
-        assert!(began.elapsed() < 3 * SECOND);
-        sleep(MINUTE).await;
-    }
-
-    assert!(large.has_recorded(0) && large.has_recorded(1));
-    for text in on_both {
-        assert_eq!(large.skips(&text).await, 1);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn s24_two_commands_finish_the_skips_on_a_slow_cluster() {
+async fn s24_a_command_finishes_the_skips_of_others_so_that_a_later_restart_stands_alone() {
     let large = Large::start(6, 3).await;
     let beside = large.create_on(3, Definition::default()).await;
     let on_one = large.used_on(1).await;
@@ -234,10 +218,8 @@ async fn s24_two_commands_finish_the_skips_on_a_slow_cluster() {
     large.crash(&[0, 1]).await;
 
     large.cluster.state().round_trip = Duration::from_millis(150);
-    for _ in 0..2 {
-        assert_eq!(large.skips(&beside).await, 0);
-        sleep(MINUTE).await;
-    }
+    assert_eq!(large.skips(&beside).await, 0);
+    sleep(MINUTE).await;
 
     large.crash(&[2]).await;
     assert_eq!(large.skips(&on_one).await, 0);
@@ -271,7 +253,7 @@ async fn s24_a_skip_that_a_crash_has_undone_does_not_count_as_on_disk() {
 
     large.crash(&[0, 1]).await;
     sleep(MINUTE).await;
-    assert_eq!(large.skips(&beside).await, 0);
+    large.interrupt_alloc(&beside).await;
     large.crash(&[0, 1, 2]).await;
     sleep(MINUTE).await;
 

@@ -115,6 +115,7 @@ async fn simulate(seed: u64) -> (usize, usize) {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (nodes, replicas, limit) = LAYOUTS[usize::try_from(seed).unwrap() % LAYOUTS.len()];
     let large = Large::start(nodes, replicas).await;
+    large.cluster.state().counts_messages = !seed.is_multiple_of(3);
     let mut names = Vec::new();
     for first in (0..nodes).step_by(2) {
         names.push(large.create_on(first, Definition::default()).await);

@@ -7,9 +7,9 @@ use test_support::{SharedBuffer, assert_contains, assert_matches};
 use super::*;
 
 /// The replica that loses the write, the one that keeps it, and the one that has missed it.
-const CRASHED: usize = 0;
-const HOLDER: usize = 1;
-const LAGGING: usize = 2;
+pub(super) const CRASHED: usize = 0;
+pub(super) const HOLDER: usize = 1;
+pub(super) const LAGGING: usize = 2;
 
 const WAIT: &str = "waiting until the cluster regards a replica";
 
@@ -23,7 +23,7 @@ impl Large {
     }
 
     /// Issues `id` without the lagging replica. From then on, quorums leave out the holder.
-    async fn miss_write(&self, text: &str, id: i64) {
+    pub(super) async fn miss_write(&self, text: &str, id: i64) {
         self.cluster.state().slowest = Some(LAGGING);
         assert_eq!(self.alloc(text).await.unwrap(), id);
         self.cluster.state().slowest = Some(HOLDER);
@@ -63,8 +63,9 @@ impl Large {
 
 #[tokio::test(start_paused = true)]
 async fn s42_an_attempt_hears_the_holder_while_the_crashed_node_serves_unseen() {
-    for has_server in [false, true] {
+    for (has_server, counts_messages) in [(false, false), (true, false), (false, true)] {
         let (large, text) = Large::with_missed_write().await;
+        large.cluster.state().counts_messages = counts_messages;
         large.lose_power(&[CRASHED]);
         large.start_unseen(&[CRASHED]).await;
 
@@ -125,6 +126,22 @@ async fn s42_callers_wait_beyond_their_timeout_until_a_dead_replica_counts_as_do
         assert_matches!(began.elapsed().as_secs(), 22..=25);
         assert_eq!(log.text().matches(WAIT).count(), 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s42_a_dead_replica_delays_nothing_if_a_coordinator_shows_that_it_took_no_part() {
+    let (large, text) = Large::with_missed_write().await;
+    large.cluster.state().counts_messages = true;
+    large.lose_power(&[CRASHED]);
+    large.start_unseen(&[CRASHED]).await;
+    large.freeze(CRASHED);
+
+    let began = Instant::now();
+    assert_eq!(large.alloc(&text).await.unwrap(), 2);
+    assert!(began.elapsed() < SECOND, "{:?}", began.elapsed());
+
+    let catalog = Catalog::new(&large.cluster.connect());
+    catalog.create("orders", Definition::default()).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -421,100 +438,6 @@ async fn s38_a_pass_reads_only_the_partitions_of_the_restarted_node() {
     });
     let affected = partitions.filter(|replicas| replicas.contains(&state.host_ids[CRASHED]));
     assert_eq!(state.reads_from_all as usize, affected.count());
-}
-
-#[tokio::test(start_paused = true)]
-async fn s38_a_rolling_restart_without_pauses_skips_none_of_many_sequences() {
-    for (nodes, phase) in [(3, 0), (3, 3), (6, 1)] {
-        let large = Large::start(nodes, 3).await;
-        let names = large.cluster.create_many(if phase == 0 { 2_000 } else { 20 }).await;
-        let _server = large.serve(large.cluster.connect(), &[&names[0]]).await;
-        sleep(MINUTE + phase * SECOND).await;
-
-        for node in 0..nodes {
-            large.sync();
-            large.lose_power(&[node]);
-            large.start_unseen(&[node]).await;
-            sleep(5 * SECOND).await;
-            large.reveal();
-        }
-
-        sleep(MINUTE).await;
-        assert!((0..nodes).all(|node| large.has_recorded(node)));
-        let state = large.cluster.state();
-        let mut rows = state.tables.iter().flat_map(|tables| tables.timestamps.values());
-        assert!(rows.all(|(_, timestamp)| timestamp.value < SKIP), "{nodes} nodes");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn s38_a_rolling_restart_skips_nothing_if_nodes_serve_right_after_their_start() {
-    // Start times are whole seconds, so the result could depend on the fraction.
-    for tenths in 0..10 {
-        let large = Large::start(3, 3).await;
-        let text = large.create_on(0, Definition::default()).await;
-        let _server = large.serve(large.cluster.connect(), &[&text]).await;
-        sleep(MINUTE).await;
-
-        for node in 0..3 {
-            large.sync();
-            large.lose_power(&[node]);
-            sleep(10 * SECOND + tenths * SECOND / 10).await;
-            large.serve_unseen(&[node], large.cluster.now());
-            sleep(8 * SECOND).await;
-            large.reveal();
-        }
-
-        sleep(MINUTE).await;
-        assert_eq!(large.skips(&text).await, 0, "{tenths} tenths");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn s38_an_early_pass_does_not_excuse_nodes_that_have_crashed_together() {
-    for is_first_revealed in [false, true] {
-        let large = Large::start(3, 3).await;
-        let text = large.create_on(0, Definition::default()).await;
-        let _server = large.serve(large.cluster.connect(), &[&text]).await;
-        sleep(MINUTE).await;
-        large.miss_write(&text, 1).await;
-
-        large.lose_power(&[CRASHED, HOLDER]);
-        large.start_unseen(&[CRASHED, HOLDER]).await;
-        if is_first_revealed {
-            large.cluster.state().unseen.remove(&HOLDER);
-        }
-        sleep(10 * SECOND).await;
-        large.reveal();
-
-        // The server must decide first, because a new client would skip in any case.
-        sleep(MINUTE).await;
-        assert_eq!(large.skips(&text).await, 1);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn s38_an_early_pass_does_not_count_for_a_later_start() {
-    let large = Large::start(3, 3).await;
-    let text = large.create_on(0, Definition::default()).await;
-    let _server = large.serve(large.cluster.connect(), &[&text]).await;
-    large.lose_power(&[CRASHED]);
-    large.start_unseen(&[CRASHED]).await;
-    sleep(10 * SECOND).await;
-
-    // The node restarts once more, and this time gets no pass before it responds.
-    large.miss_write(&text, 1).await;
-    large.lose_power(&[CRASHED]);
-    large.cluster.state().unseen.clear();
-    large.cluster.state().fails_at_all = true;
-    large.crash(&[CRASHED]).await;
-    sleep(6 * SECOND).await;
-    assert!(!large.has_recorded(CRASHED));
-
-    large.cluster.state().fails_at_all = false;
-    sleep(MINUTE).await;
-    assert!(large.has_recorded(CRASHED));
-    assert_eq!(large.value_on(LAGGING, &text), 1);
 }
 
 #[tokio::test(start_paused = true)]

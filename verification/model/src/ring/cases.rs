@@ -112,10 +112,10 @@ const REQUIRED: [Case<Setup>; 14] = [
         outcome: Outcome::Violates(UNIQUE),
     },
     Case {
-        name: "early-pass-beside-suspect",
+        name: "absence-beside-suspect",
         rule: "S38",
-        description: "an early pass counts although another replica is suspect too",
-        rules: Some(Flaw::EarlyPassBesideSuspect),
+        description: "the pass for a node that is down counts although another replica is suspect too",
+        rules: Some(Flaw::AbsenceBesideSuspect),
         setup: Setup::replicas(3).missed_writes(),
         outcome: Outcome::Violates(UNIQUE),
     },

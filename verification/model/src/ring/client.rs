@@ -51,7 +51,9 @@ impl RingModel {
                 write(state, &mut client, missed)?;
             }
             Step::Pass { readers } => self.pass(state, &mut client, readers)?,
-            Step::EarlyPass(node) => self.pass_early(state, &mut client, Nodes::only(node))?,
+            Step::PassAbsent { node, readers } => {
+                self.pass_absent(state, &mut client, Nodes::only(node), readers)?;
+            }
             Step::RecordStartTimes => {
                 if client.must_skip && !self.has(Flaw::StartTimesRecordedEarly) {
                     return None;
@@ -124,11 +126,11 @@ impl RingModel {
         // S25: a start that another client has recorded needs no further skip.
         let started = (client.unseen - client.silent) & state.journal.unrecorded;
         if client.has_other_ring {
-            client.passed_early = Nodes::NONE;
+            client.passed_absent = Nodes::NONE;
         }
-        client.open = client.open | (started - client.passed_early);
+        client.open = client.open | (started - client.passed_absent);
         client.unseen = client.unseen & client.silent;
-        client.passed_early = client.passed_early & client.silent;
+        client.passed_absent = client.passed_absent & client.silent;
 
         let is_reached = |scope: Scope, is_down: bool| {
             let down = if is_down { client.open | client.silent } else { client.open };
@@ -154,10 +156,16 @@ impl RingModel {
     fn hear(&self, state: &mut State, client: &Client) -> Option<()> {
         let replicas = state.replicas;
         let suspects = (client.silent | client.open) & replicas;
-        // With more replicas, the read may fall back on a quorum that leaves out any one of them.
-        let is_heard = replicas.len() == 3 && !suspects.is_empty() && !client.must_skip;
+        let overlap = 2 - replicas.len() % 2;
+        let is_heard = replicas.len() >= 3
+            && (overlap..limit(replicas)).contains(&suspects.len())
+            && !client.must_skip;
         if !is_heard || self.has(Flaw::SuspectIgnored) {
             return Some(());
+        }
+
+        if replicas.len() > 3 {
+            return hear_quorum(state, client.silent & replicas, suspects);
         }
 
         let others = replicas - suspects;
@@ -181,17 +189,24 @@ impl RingModel {
         })
     }
 
-    /// S38: reads the row from all replicas, so that the start of a silent `node` is not opened.
-    fn pass_early(&self, state: &mut State, client: &mut Client, node: Nodes) -> Option<()> {
+    /// S38: reads the row while `node` is down, so that its next start is not opened.
+    fn pass_absent(
+        &self,
+        state: &mut State,
+        client: &mut Client,
+        node: Nodes,
+        readers: Nodes,
+    ) -> Option<()> {
         // The poll after the pass shows the starts that the client has not seen yet.
         let suspects =
             (client.silent | client.open | client.unseen) & self.scope(state, client).nodes;
-        let is_alone = suspects == node || self.has(Flaw::EarlyPassBesideSuspect);
-        let is_possible = is_alone && state.replicas.len() > 1 && state.serving() == state.replicas;
+        let is_alone = suspects == node || self.has(Flaw::AbsenceBesideSuspect);
 
-        is_possible.then(|| {
-            state.read_repair(state.replicas);
-            client.passed_early = client.passed_early | node;
+        let is_needed = matches!(state.replicas.len(), 3..=5);
+
+        (is_alone && is_needed).then(|| {
+            state.read_repair(readers);
+            client.passed_absent = client.passed_absent | node;
         })
     }
 
@@ -222,6 +237,20 @@ impl RingModel {
         client.presumed_down = silent;
         true
     }
+}
+
+/// S42: reads all of more than three replicas, or else the worst quorum without those that are down.
+/// The read may also leave out the only one that is `silent`, and then needs a single coordinator.
+fn hear_quorum(state: &mut State, silent: Nodes, suspects: Nodes) -> Option<()> {
+    let candidates = match silent.len() {
+        1 => state.serving() - silent,
+        _ if (state.replicas - suspects).is_subset(state.up) => state.serving(),
+        _ => return None,
+    };
+    let quorums = candidates.subsets().filter(|nodes| nodes.has_quorum_of(state.replicas));
+    let worst = quorums.min_by_key(|nodes| ((*nodes - state.behind).len(), nodes.len()))?;
+    state.read_repair(if candidates == state.replicas { candidates } else { worst });
+    Some(())
 }
 
 /// Skips if that is due, and otherwise reserves and issues an ID.

@@ -86,6 +86,8 @@ impl RingModel {
             add(Step::PollAndConfirm);
         }
 
+        let is_quorum = |readers: &Nodes| readers.has_quorum_of(state.replicas);
+        let quorums = state.serving().subsets().filter(is_quorum);
         if client.view.is_some() {
             add(Step::Write { missed: Nodes::NONE });
             if self.setup.misses_writes {
@@ -93,16 +95,19 @@ impl RingModel {
                     add(Step::Write { missed: Nodes::only(node) });
                 }
             }
-            let is_quorum = |readers: &Nodes| readers.has_quorum_of(state.replicas);
-            for readers in state.serving().subsets().filter(is_quorum) {
+            for readers in quorums.clone() {
                 add(Step::Pass { readers });
             }
             add(Step::RecordStartTimes);
             add(Step::RecordRing);
         }
 
-        for node in (client.silent & state.serving()).members() {
-            add(Step::EarlyPass(node));
+        // Such a pass leaves the node behind, as if it had missed the write.
+        let absent = if self.setup.misses_writes { state.replicas - state.up } else { Nodes::NONE };
+        for node in (client.silent & absent).members() {
+            for readers in quorums.clone() {
+                add(Step::PassAbsent { node, readers });
+            }
         }
         add(Step::Replace);
     }
@@ -134,8 +139,8 @@ fn crash(state: &mut State, node: u8, undone: Undone) {
         // S24 assumes that a confirmation lapses before a node can return, serve, crash and be
         // reported as down again.
         client.presumed_down = client.presumed_down - crashed;
-        // The node's uptime will show that it has started after the pass.
-        client.passed_early = client.passed_early - crashed;
+        // The probes show that the node has served since the pass.
+        client.passed_absent = client.passed_absent - crashed;
     }
 }
 

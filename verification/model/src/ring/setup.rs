@@ -36,8 +36,8 @@ pub enum Flaw {
     RecordedWithoutPass,
     /// A pass reads only a quorum.
     PassReadsQuorum,
-    /// An early pass counts although another replica is suspect too.
-    EarlyPassBesideSuspect,
+    /// The pass for a node that is down counts although another replica is suspect too.
+    AbsenceBesideSuspect,
 }
 
 /// Bounds of an exploration with one row. The cluster has one more node than the row has replicas.

@@ -15,8 +15,8 @@ pub(super) struct Client {
     pub(super) unseen: Nodes,
     /// The nodes whose start it has seen, but not dealt with by a pass or a skip.
     pub(super) open: Nodes,
-    /// The silent nodes for which it has made a pass since their latest start.
-    pub(super) passed_early: Nodes,
+    /// The silent nodes for which it has made a pass since their latest crash.
+    pub(super) passed_absent: Nodes,
     /// The row's replicas in the ring that the client last read.
     pub(super) ring: Option<Nodes>,
     /// Whether the journal recorded that ring. Otherwise, the store-wide rule applies.
@@ -126,8 +126,11 @@ pub(super) enum Step {
     Pass {
         readers: Nodes,
     },
-    /// Reads the row from all replicas, for a silent node.
-    EarlyPass(u8),
+    /// Reads the row from these replicas, for a node that is down.
+    PassAbsent {
+        node: u8,
+        readers: Nodes,
+    },
     RecordStartTimes,
     RecordRing,
     /// Exits, and a new process takes over.

@@ -50,7 +50,9 @@ fn client_step(before: &State, after: &State, index: usize, step: Step) -> Strin
             }
         }
         Step::Pass { readers } => format!("makes a pass, which reads {readers}"),
-        Step::EarlyPass(node) => format!("makes an early pass for node {}", node + 1),
+        Step::PassAbsent { node, readers } => {
+            format!("makes a pass for node {}, which reads {readers}", node + 1)
+        }
         Step::RecordStartTimes => "records the start times".to_owned(),
         Step::RecordRing => "records the ring".to_owned(),
         Step::Replace => "is replaced by a new process".to_owned(),

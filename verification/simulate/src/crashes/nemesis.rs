@@ -111,8 +111,9 @@ impl<'a> Nemesis<'a> {
                 for node in 0..NODES {
                     cluster.stop(node);
                     self.block_for_all(&[node]);
-                    // An idle client can miss a shorter restart, and then skips to be safe.
-                    cluster.boot(node, rng.millis(1_100..=3_000)).await;
+                    // A node is down for at least 12 seconds. A shorter time can be too little for
+                    // an idle client's pass (S38), which then skips to be safe.
+                    cluster.boot(node, rng.millis(8_000..=10_000)).await;
                     sleep(UNSEEN_SERVICE).await;
                     self.block_for_all(&[]);
                     sleep(pause).await;

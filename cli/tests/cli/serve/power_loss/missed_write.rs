@@ -4,10 +4,10 @@ use std::fs;
 use std::thread;
 
 use lamport_seq::{Client, Sequence};
-use test_support::{Fault, nodetool};
+use test_support::{Fault, node_addresses, nodetool};
 
 use super::keyspace;
-use crate::env::ids;
+use crate::env::{ids, wait_until};
 use crate::live::{Live, url};
 use crate::serve::Served;
 use crate::serve::node_changes::ring::{control, wait_until_down};
@@ -90,6 +90,32 @@ fn three_nodes_files_a_power_loss_after_a_missed_write_repeats_no_id() {
             }
         });
     });
+}
+
+#[test]
+#[ignore = "crashes: needs three Cassandra nodes with default settings"]
+fn three_nodes_files_a_power_loss_in_a_rolling_restart_after_a_missed_write_repeats_no_id() {
+    let stores = [keyspace()];
+    let [live] = &stores;
+    live.env.ok(&["create", "orders", "--timeout=2m"]);
+    let host = live.new_env();
+    let server = Served::start_exactly(host.command(&[]), ["serve"].into_iter());
+
+    let address = node_addresses()[CRASHED - 1].to_string();
+    let is_pass = |line: &str| line.contains("the replicas that remain") && line.contains(&address);
+    let await_pass = || wait_until("the pass", || server.log.lock().unwrap().lines().any(is_pass));
+    lose_reservations(&stores, || {
+        let disks = Disks::copy(&[CRASHED]);
+        move |frozen| {
+            let crashed = disks.cut_power();
+            drop(frozen);
+            await_pass();
+            drop(crashed);
+        }
+    });
+
+    let _killed = Fault::kill(HOLDER);
+    assert_eq!(alloc(live, "orders"), 2, "{}", server.log.lock().unwrap());
 }
 
 #[test]

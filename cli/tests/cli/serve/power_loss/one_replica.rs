@@ -21,6 +21,10 @@ use crate::serve::nodes::{all_nodes, setting, stop_cleanly};
 /// The server's log message for a node that is down.
 const NO_RESPONSE: &str = "a node does not respond";
 
+/// How long a node stays down in a rolling restart. The test nodes start without Cassandra's usual
+/// delays, and share their cores with the passes.
+const DOWNTIME: Duration = Duration::from_secs(15);
+
 type Inject = fn(usize) -> Fault;
 
 /// The IDs that one kind of caller has received, and its longest wait since that was last taken.
@@ -108,10 +112,10 @@ fn three_nodes_files_one_failed_replica_fails_no_request_and_is_reported() {
     assert_distinct(issued);
 }
 
-/// `LSEQ_TEST_SEQUENCES` sets the number of sequences.
+/// `LSEQ_TEST_SEQUENCES` sets the number of sequences, and `LSEQ_TEST_TRIALS` that of the restarts.
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
-fn three_nodes_files_a_rolling_restart_skips_none_of_many_sequences() {
+fn three_nodes_files_rolling_restarts_skip_none_of_many_sequences() {
     let count = setting("LSEQ_TEST_SEQUENCES", 2_000);
 
     // Without a protection, the creations need not wait for the disks.
@@ -127,16 +131,23 @@ fn three_nodes_files_a_rolling_restart_skips_none_of_many_sequences() {
     });
     live.env.ok(&["init", "--protection=skip-ahead", "--timeout=5m"]);
 
-    let host = live.new_env();
-    let server = Served::start_exactly(host.command(&[]), ["serve"].into_iter());
-    wait_until("the first ID", || server.client().request("INCR s0") == ":1");
-
-    // Cassandra never waits for gossip on 127.0.0.1, which leaves no time for a pass. The first node
-    // has that address, so it restarts last.
-    for node in all_nodes().into_iter().rev() {
-        drop(stop_cleanly(node).with_gossip_wait());
+    let hosts = [live.new_env(), live.new_env()];
+    let servers = hosts
+        .each_ref()
+        .map(|host| Served::start_exactly(host.command(&[]), ["serve"].into_iter()));
+    for (server, name) in servers.iter().zip(["s0", "s1"]) {
+        wait_until("the first ID", || server.client().request(&format!("INCR {name}")) == ":1");
     }
-    wait_until("the nodes respond", || unreachable_nodes(&server).is_some_and(|it| it == "0"));
+
+    for _ in 0..setting("LSEQ_TEST_TRIALS", 5) {
+        for node in all_nodes() {
+            let _stopped = stop_cleanly(node);
+            sleep(DOWNTIME);
+        }
+    }
+    for server in &servers {
+        wait_until("the nodes respond", || unreachable_nodes(server).is_some_and(|it| it == "0"));
+    }
 
     // A command finishes any skip that is due before it creates a sequence.
     live.env.ok(&["create", "last", "--timeout=5m"]);
@@ -144,8 +155,8 @@ fn three_nodes_files_a_rolling_restart_skips_none_of_many_sequences() {
     let value = |line| serde_json::from_str::<Value>(line).unwrap()["value"].as_i64().unwrap();
     let values: Vec<_> = listed.lines().map(value).collect();
 
-    let log = server.log.lock().unwrap().clone();
-    log.lines().filter(|line| line.contains("from all replicas")).for_each(|it| println!("{it}"));
+    let log = servers.each_ref().map(|server| server.log.lock().unwrap().clone()).concat();
+    log.lines().filter(|line| line.contains("read the sequences")).for_each(|it| println!("{it}"));
     assert_eq!(values.len(), count + 1);
     assert_eq!(values.iter().filter(|value| **value >= 1_000_000).count(), 0, "{log}");
 }

@@ -111,6 +111,16 @@ pub(super) fn record(state: &mut State) -> Option<()> {
     state.pass?.is_old.then(|| record_starts(state))
 }
 
+/// S38: reads the row and the ceiling from the other replicas, while the only suspect is down.
+pub(super) fn pass_absent(state: &mut State) -> Option<()> {
+    if state.down.len() != 1 || state.suspects() != state.down || !state.hidden.is_empty() {
+        return None;
+    }
+    state.read(state.serving())?;
+    state.passed_absent = state.down;
+    Some(())
+}
+
 fn record_starts(state: &mut State) {
     (state.open, state.new, state.pass) = (Nodes::NONE, Nodes::NONE, None);
 }

@@ -2,7 +2,7 @@
 
 use stateright::{Model, Property};
 
-use super::client::{hear, issue, poll, record};
+use super::client::{hear, issue, pass_absent, poll, record};
 use super::state::{Action, Progress, REPLICAS, State};
 use super::{Flaw, Setup, Watermarks};
 use crate::ceiling::UNIQUE;
@@ -26,6 +26,7 @@ impl ReplicaModel {
         state.stalled = state.stalled - nodes;
         state.blocked = state.blocked - nodes;
         state.pass = None;
+        state.passed_absent = state.passed_absent - nodes;
 
         if !self.has(Flaw::OtherNodesWatched) {
             let renewals = state.renewals.iter_mut().flatten().map(|renewal| &mut renewal.runs);
@@ -115,7 +116,7 @@ impl Model for ReplicaModel {
             Progress::Skipped | Progress::Stopped | Progress::Duplicate => return,
         }
 
-        actions.extend([Action::Wait, Action::Pass, Action::Record]);
+        actions.extend([Action::Wait, Action::Pass, Action::PassAbsent, Action::Record]);
         actions.extend(quorums.map(Action::Skip));
         actions.extend(state.down.members().map(Action::Start));
         actions.extend(state.hidden.members().map(Action::Respond));
@@ -131,6 +132,7 @@ impl Model for ReplicaModel {
             Action::Stamp(client) => self.stamp(&mut state, client)?,
             Action::Issue(readers) => issue(&mut state, readers)?,
             Action::Pass => self.pass(&mut state)?,
+            Action::PassAbsent => pass_absent(&mut state)?,
             Action::Record => record(&mut state)?,
             Action::Skip(readers) => self.skip(&mut state, readers)?,
             Action::Wait => wait(&mut state),
@@ -144,7 +146,8 @@ impl Model for ReplicaModel {
             Action::Start(node) => {
                 state.down = state.down - Nodes::only(node);
                 state.hidden = state.hidden | Nodes::only(node);
-                state.open = state.open | Nodes::only(node);
+                state.open = state.open | (Nodes::only(node) - state.passed_absent);
+                state.passed_absent = state.passed_absent - Nodes::only(node);
             }
             Action::Respond(node) => state.hidden = state.hidden - Nodes::only(node),
             Action::Replace { node, source } => self.replace(&mut state, node, source),

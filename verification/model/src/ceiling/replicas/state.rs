@@ -66,6 +66,8 @@ pub(super) struct State {
     pub(super) open: Nodes,
     /// Those of them that have replaced another node.
     pub(super) new: Nodes,
+    /// The nodes that are down, and whose next start has had its pass already.
+    pub(super) passed_absent: Nodes,
     /// The nodes that have the raise, in memory or on disk.
     pub(super) holders: Nodes,
     pub(super) on_disk: Nodes,
@@ -117,6 +119,8 @@ pub(super) enum Action {
     /// A client reads the ceiling from these replicas, and issues an ID.
     Issue(Nodes),
     Pass,
+    /// A client makes the pass for the only node that is down.
+    PassAbsent,
     /// A client records the pass that it has made after a replacement.
     Record,
     /// A client reads the ceiling from these replicas, and skips or stops the sequence.

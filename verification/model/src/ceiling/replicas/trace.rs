@@ -31,6 +31,7 @@ impl Trace for ReplicaModel {
                 format!("A client reads the ceiling from {readers}, and ISSUES an ID.")
             }
             Action::Pass if after.pass.is_some() => "A client makes a pass.".to_owned(),
+            Action::PassAbsent => "A client makes a pass for the node that is down.".to_owned(),
             Action::Record => "The client records the start times.".to_owned(),
             Action::Pass => "A client makes a pass, and records the start times.".to_owned(),
             Action::Skip(_) if self.has(Flaw::RefusedSkipResumed) => {
