@@ -1,8 +1,10 @@
 """The nodes of `cargo xtask cluster`, and their faults."""
 
 import json
+import os
 import re
 import shutil
+import signal
 import socket
 import tempfile
 from collections.abc import Iterator
@@ -17,12 +19,12 @@ from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, N
 from cassandra.concurrent import execute_concurrent_with_args
 from cassandra.policies import WhiteListRoundRobinPolicy
 
-from common import Failure, run
+from common import Failure, run, wait_until
 
 
 class Nodes:
     def __init__(self, xtask: list[str], directory: Path, hosts: str | None) -> None:
-        self._xtask, self._directory = xtask, directory
+        self.xtask, self._directory = xtask, directory
         self.hosts = hosts.split(",") if hosts else self._managed_hosts()
         self._numbers = range(1, len(self.hosts) + 1)
 
@@ -38,7 +40,48 @@ class Nodes:
     def apply(self, action: str) -> None:
         """Runs `cluster ACTION` for all nodes at once."""
         with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda n: run(*self._xtask, "cluster", action, str(n)), self._numbers))
+            list(pool.map(lambda node: self.control(action, node), self._numbers))
+
+    def control(self, *arguments: str | int) -> str:
+        """Runs `cluster ARGUMENTS`."""
+        return run(*self.xtask, "cluster", *map(str, arguments))
+
+    def stop(self, node: int) -> None:
+        """Stops a node as a service manager does, so that it syncs its writes."""
+        pid = int((self._directory / f"n{node}/pid").read_text().split()[0])
+        os.kill(pid, signal.SIGTERM)
+        is_dead = re.compile(rf"(?m)^{node} .* dead ").search
+        wait_until(f"node {node} has stopped", lambda: is_dead(self.control("status")), pause=0.5)
+
+    def listens(self, node: int) -> bool:
+        with socket.socket() as connection:
+            return connection.connect_ex((self.hosts[node - 1], 9042)) == 0
+
+    def times_seen_up(self, node: int, observer: int) -> int:
+        """Returns how often the observer's failure detector has found a node up."""
+        return self.control("logs", observer).count(f"/{self.hosts[node - 1]}:7000 is now UP")
+
+    def replicas(self, keyspace: str, names: list[str]) -> dict[str, set[str]]:
+        """Returns the addresses of the nodes that hold each sequence."""
+        with Cluster(self.hosts, protocol_version=4) as cluster:
+            cluster.connect()
+            find = cluster.metadata.get_replicas
+            return {name: {it.address for it in find(keyspace, name.encode())} for name in names}
+
+    def rejoin(self, node: int, token: int) -> None:
+        """Starts a decommissioned node as a new one, which streams its data from the others."""
+        self.control("kill", node)
+        directory = self._directory / f"n{node}"
+        shutil.rmtree(directory / "data")
+
+        # A seed would not stream.
+        settings = directory / "cassandra.yaml"
+        seeds = f'seeds: "{self.hosts[node % len(self.hosts)]}"'
+        settings.write_text(re.sub('seeds: ".*"', seeds, settings.read_text()))
+        with (directory / "jvm.args").open("a") as options:
+            for option in (f"settings.initial_token={token}", "ring_delay_ms=10000"):
+                print(json.dumps(f"-Dcassandra.{option}"), file=options)
+        self.control("start", node)
 
     @contextmanager
     def losing_writes(self) -> Iterator[None]:
@@ -91,7 +134,7 @@ class Nodes:
         _query(self.hosts[0], f"DROP KEYSPACE IF EXISTS {keyspace}")
 
     def _managed_hosts(self) -> list[str]:
-        return re.findall(r"(?m)^\d+ +(127\.\S+)", run(*self._xtask, "cluster", "status"))
+        return re.findall(r"(?m)^\d+ +(127\.\S+)", self.control("status"))
 
 
 def _query(host: str, statement: str, consistency: str = "ONE") -> list[Any]:

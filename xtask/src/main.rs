@@ -1,5 +1,6 @@
 //! Development tasks, run as `cargo xtask <command>`: test servers, checks and benchmarks.
 
+mod caller;
 mod cargo;
 mod clients;
 mod cluster;
@@ -66,6 +67,9 @@ enum Command {
     /// Run the client of `soak ids` that uses the library
     #[command(hide = true)]
     SoakLibrary(soak::library::Options),
+    /// Run the caller of `bench events` that uses the library
+    #[command(hide = true)]
+    Caller(caller::Options),
     /// Build the optimized code of the test suites at the lowest priority
     #[command(hide = true)]
     Prebuild,
@@ -136,6 +140,7 @@ fn main() -> ExitCode {
         Command::Bench(Bench::Script(script)) => scripts::run(script.command()),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
         Command::SoakLibrary(options) => return soak::library::exit_code(&options),
+        Command::Caller(options) => caller::run(&options),
         Command::Prebuild => interrupt::install().and_then(|()| cargo::prebuild()),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };

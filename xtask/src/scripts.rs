@@ -41,6 +41,9 @@ pub(crate) enum Bench {
     /// Count failed requests and repeated IDs while databases fail
     /// (LSEQ outage|nextval|scale|change); requires `cluster up --stock --backend maven`
     Availability(Arguments),
+    /// Measure what restarts, dead nodes and new nodes cost each kind of caller (LSEQ [EVENT...]);
+    /// requires `cluster up --stock --backend maven`
+    Events(Arguments),
     /// Compare with other generators, or with Redis and PostgreSQL (LSEQ generators|servers)
     Compare(Arguments),
     /// Time each command and interface at two sizes (LSEQ [CASE...]); requires a test cluster
@@ -88,7 +91,8 @@ impl Bench {
             Self::HotPath(given) => {
                 (cargo::command(&["bench", "-p", "lamport-seq-bench", "--bench=hot_path"]), given)
             }
-            Self::Availability(given) => (script("xtask/availability/run"), given),
+            Self::Availability(given) => (availability("main.py"), given),
+            Self::Events(given) => (availability("events.py"), given),
             Self::Compare(given) => (python("xtask/compare/main.py"), given),
             Self::Product(given) => (python("xtask/compare/product.py"), given),
             Self::Java(given) => (script("clients/java/bench/run"), given),
@@ -97,6 +101,12 @@ impl Bench {
         command.args(&given.arguments);
         command
     }
+}
+
+fn availability(program: &str) -> Command {
+    let mut command = script("xtask/availability/run");
+    command.arg(program);
+    command
 }
 
 /// Checks the public crates. The version in `Cargo.toml` determines which changes are allowed, so a
