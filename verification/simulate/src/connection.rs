@@ -105,6 +105,12 @@ impl SimulatedConnection {
         self.state().options.cluster.as_ref().is_none_or(|cluster| cluster.are_all_serving())
     }
 
+    /// Returns whether a node is down, or out of this client's reach.
+    pub(super) fn is_silent(&self, node: Uuid) -> bool {
+        let nodes = self.state().options.cluster.as_ref().map(|cluster| cluster.view(true));
+        nodes.is_some_and(|nodes| nodes.all.get(&node).is_some_and(Option::is_none))
+    }
+
     /// Sends a request at most once and waits for the response.
     pub(super) fn call<T, F>(
         &self,

@@ -37,7 +37,11 @@ impl Replicas for SimulatedConnection {
         deadline: Instant,
     ) -> StoreFuture<'a, Reply> {
         Box::pin(async move {
-            Ok(match self.read(name, deadline).await? {
+            let row = self.read(name, deadline).await?;
+            if read.coordinator.is_some_and(|node| self.is_silent(node)) {
+                return Err(StoreError::new(StoreErrorKind::NotApplied, "no connection"));
+            }
+            Ok(match row {
                 _ if read.level == Level::All && !self.are_all_serving() => Reply::Unavailable,
                 Some(row) => {
                     Reply::Found((read.partition == Partition::Row).then_some(row.timestamp))
