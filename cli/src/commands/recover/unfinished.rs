@@ -9,6 +9,11 @@ use super::Run;
 use crate::report::Diagnostic;
 use crate::store_options;
 
+/// What a run that was refused cannot know, unlike the run that has failed.
+const UNKNOWN_TO_STORE: &str = ". Also pass the evidence and the margins of the earlier runs, such \
+    as --from, which the store does not keep. If this snapshot has been restored before, raise \
+    --lost-recoveries by one for each recovery that followed";
+
 impl Run<'_> {
     /// Returns whether this run has failed in a recovery that a later one can continue.
     pub(super) fn leaves_unfinished(&self) -> bool {
@@ -38,7 +43,7 @@ impl Run<'_> {
         let lost = self.recovery.lost_recoveries().saturating_add(1);
         let start_over = Suggestion::StartRecoveryOver { lost, arguments: unanswered };
 
-        let choices = match self.recovery.unfinished() {
+        let mut choices = match self.recovery.unfinished() {
             Some(id) => format!(
                 "if the store has not been restored since the recovery began, run {} to continue \
                  it without a second margin. If it has, or you are not sure, run {start_over}, \
@@ -51,11 +56,13 @@ impl Run<'_> {
                  recovery"
             ),
         };
-        if self.args.execute {
-            choices
-        } else {
-            format!("{choices}. Add --execute to apply a plan")
+        if self.recovery.needs_choice() {
+            choices.push_str(UNKNOWN_TO_STORE);
         }
+        if !self.args.execute {
+            choices.push_str(". Add --execute to apply a plan");
+        }
+        choices
     }
 }
 
