@@ -246,13 +246,13 @@ impl Restarts {
         let unchanged = self.partners.filter(|(earlier, _)| *earlier == silence);
         let (_, since) = *self.partners.insert(unchanged.unwrap_or((silence, now)));
 
-        let patience = match silence {
+        let delay = match silence {
             Some(Silence::Down) => TIME_TO_RECORD,
             // A skip is safe, whereas waiting for a dead node would be an outage.
             Some(Silence::Unexplained) => MAX_SILENCE,
             _ => return false,
         };
-        self.partners.take_if(|_| now.saturating_sub(since) >= patience).is_some()
+        self.partners.take_if(|_| now.saturating_sub(since) >= delay).is_some()
     }
 }
 

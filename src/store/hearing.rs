@@ -65,9 +65,8 @@ impl Hearing {
         deadline: Instant,
     ) -> Result<Vec<Reply>, StoreError> {
         // This comes first, because each read at `ALL` would block a thread of its coordinator.
-        if let (Some(silent), [coordinator @ Some(_), ..]) = (self.silent, &self.coordinators[..]) {
-            let (partition, coordinator) = (self.partition, *coordinator);
-            let read = ReplicaRead { partition, level: Level::Quorum, coordinator };
+        if let (Some(silent), &[coordinator @ Some(_), ..]) = (self.silent, &*self.coordinators) {
+            let read = ReplicaRead { partition: self.partition, level: Level::Quorum, coordinator };
             if let Some(reply) = replicas.read_without(silent, name, read, deadline).await?
                 && reply != Reply::Unavailable
             {

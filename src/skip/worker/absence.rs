@@ -145,7 +145,8 @@ impl Worker {
 
         let counts = self.guard.finish_absence_pass(pass).await;
         if counts {
-            let (node, milliseconds) = (nodes.name_of(pass.node), began.elapsed().as_millis());
+            let node = nodes.name_of(pass.node);
+            let milliseconds = began.elapsed().as_millis();
             tracing::info!(node, milliseconds, "read the sequences from the replicas that remain");
         }
         counts

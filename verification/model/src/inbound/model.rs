@@ -182,7 +182,8 @@ impl Trace for InboundModel {
     }
 
     fn describe_store(&self, state: &State) -> String {
-        let (received, scheduled) = (state.received(), state.scheduled());
+        let received = state.received();
+        let scheduled = state.scheduled();
         format!("received={received} scheduled={scheduled} processed={}", state.processed())
     }
 
