@@ -24,10 +24,10 @@ Stores:
 
 Watermarks:
   A watermark is a second record of the last reserved ID. It reveals a crash or a restore only if
-  it survives, and the store's own watermarks are restored together with the store. For a cluster,
-  this host also keeps a copy in lseq/watermarks in the user's state directory. A watermark store
-  keeps them in a second database: postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also
-  MariaDB) or another store. `lseq status` shows what your store survives.
+  it survives, and the store's own watermarks are restored together with the store. This host also
+  keeps a copy in lseq/watermarks in the user's state directory. A watermark store keeps them in a
+  second database: postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also MariaDB) or
+  another store. `lseq status` shows what your store survives.
 
 Environment (flags override it; it overrides the configuration file, except for its stores):
   LSEQ_STORE                         Store URL

@@ -100,7 +100,7 @@ pub enum Suggestion<'a> {
         arguments: &'a [String],
     },
     StartRecoveryOver {
-        lost: u8,
+        lost: Option<u8>,
         arguments: &'a [String],
     },
 
@@ -200,7 +200,7 @@ impl Suggestion<'_> {
                 format!("recover --continue {id}{}", words(arguments))
             }
             Self::StartRecoveryOver { lost, arguments } => {
-                let arguments = words(arguments);
+                let (lost, arguments) = (number(lost.map(i64::from)), words(arguments));
                 format!("recover --start-over --incomplete --lost-recoveries {lost}{arguments}")
             }
 

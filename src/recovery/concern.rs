@@ -12,6 +12,12 @@ pub enum Concern {
     /// A source could not be read.
     #[error("{0}{advice}", advice = .0.last_resort())]
     Unreadable(Box<Unreadable>),
+    /// An earlier run had this option for the sequence, and did not move it.
+    #[error(
+        "an earlier run had {0} for this sequence, and the store does not keep that input; pass it \
+         again. Recovering without it (--ignore-unreadable) can reissue IDs"
+    )]
+    EarlierInput(&'static str),
     /// The row is missing, and no source has the definition.
     #[error(
         "no row or definition was found; check the name and the store, then pass --from with a \
@@ -127,6 +133,12 @@ pub enum Concern {
          with the most IDs that clients may have reserved unseen"
     )]
     SmallMargin(u64),
+    /// A margin is required, and each lost recovery is taken to have had no larger one.
+    #[error(
+        "a restore has undone an earlier recovery, so the margin that you choose must also be at \
+         least as large as that of every such recovery"
+    )]
+    LostMargins,
     /// There is no margin, although clients could still reserve after the list was saved.
     #[error("the sequence was still in service when the list was saved")]
     ListNotFinal,
@@ -174,6 +186,7 @@ impl Concern {
     pub fn id(&self) -> &'static str {
         match self {
             Self::Unreadable(_) => "unreadable",
+            Self::EarlierInput(_) => "earlier-input",
             Self::NoDefinition => "no-definition",
             Self::NoEvidence => "no-evidence",
             Self::OtherDefinition(_) => "other-definition",
@@ -193,6 +206,7 @@ impl Concern {
             Self::KeysFailed(_) => "keys-failed",
             Self::MarginNotApplied(_) => "margin-not-applied",
             Self::SmallMargin(_) => "small-margin",
+            Self::LostMargins => "lost-margins",
             Self::ListNotFinal => "list-not-final",
             Self::Unanswered | Self::MayBeRestored => "unanswered",
             Self::ReducedMargin(_) => "reduced-margin",

@@ -152,7 +152,8 @@ impl RecoveryOptions {
     /// sequences that it has moved get no second margin.
     ///
     /// This declares that the store has not been restored since that recovery began. If it has,
-    /// [start over](Self::start_over), or those sequences can reissue IDs.
+    /// [start over](Self::start_over), or those sequences can reissue IDs. The others need the
+    /// evidence and the margin of the earlier runs again.
     pub fn continue_recovery(mut self, id: Uuid) -> Self {
         self.answers.if_unfinished = IfUnfinished::Continue(id);
         self
@@ -240,7 +241,8 @@ impl RecoveryOptions {
         self
     }
 
-    /// Sets whether to proceed without unreadable sources, at the risk of reissuing IDs.
+    /// Sets whether to proceed without unreadable sources, and without the inputs of an earlier run
+    /// that has not moved a sequence. Either can reissue IDs.
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
         self.answers.ignore_unreadable = enabled;
         self

@@ -123,6 +123,12 @@ impl Plan {
             Err(Concern::NoDefinition | Concern::NoEvidence) if plan.awaits_scan() => {}
             Err(blocker) => plan.blockers.push(blocker),
         }
+
+        let asks_for_margin =
+            |it: &Concern| matches!(it, Concern::SmallMargin(_)) || it.is_about_keys();
+        if premises.lost_recoveries > 0 && plan.blockers.iter().any(asks_for_margin) {
+            plan.blockers.push(Concern::LostMargins);
+        }
         plan
     }
 

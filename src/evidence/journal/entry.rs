@@ -30,6 +30,9 @@ pub(crate) enum Kind {
     Margin,
     /// [Single](Self::name). Open until the operator's recovery in the tag has succeeded.
     Recovery,
+    /// Open until a recovery has moved the sequence. The tag says which kinds of input from the
+    /// operator the runs so far have had for it.
+    Inputs,
     /// Open while a move to the store in the tag is unfinished, in both stores. The tag is nil once
     /// the sequence may be in service in this store.
     Move,
@@ -42,6 +45,8 @@ pub(crate) enum Kind {
     Floor,
     /// Named after one run of a move. Open if it has locked this store for the target in the tag.
     MoveLock,
+    /// [Single](Self::name). A set of entries; see [`Identities`](super::Identities).
+    Identity,
     /// Named after a host. Open if it has published since the last recovery.
     Host,
     /// Named after a node. See [`Entry::of_node`].
@@ -100,11 +105,13 @@ impl Kind {
             Self::Original => ("journal/originals", Place::IndependentByStore),
             Self::Margin => ("journal/margins", Place::Everywhere),
             Self::Recovery => ("journal/recovery", Place::Store),
+            Self::Inputs => ("journal/inputs", Place::Store),
             Self::Move => ("journal/moves", Place::Store),
             Self::Target => ("journal/targets", Place::StoreByInstance),
             Self::Headroom => ("journal/headrooms", Place::Store),
             Self::Floor => ("journal/floors", Place::Store),
             Self::MoveLock => ("journal/claims", Place::BothStores),
+            Self::Identity => ("journal/identities", Place::BothStores),
             Self::Host => ("journal/hosts", Place::Store),
             Self::Node => ("journal/nodes", Place::EverywhereByInstance),
             Self::Ring => ("journal/ring", Place::StoreByInstance),
@@ -320,6 +327,8 @@ mod tests {
             (Kind::Truncation, WatermarkKind::Store, "truncations", "", 15),
             (Kind::Margin, WatermarkKind::Store, "margins", "", 15),
             (Kind::Recovery, WatermarkKind::Store, "recovery", "", 15),
+            (Kind::Identity, WatermarkKind::Store, "identities", "", 15),
+            (Kind::Inputs, WatermarkKind::Store, "inputs", "", 15),
             (Kind::Move, WatermarkKind::Store, "moves", "", 15),
             (Kind::Host, WatermarkKind::Store, "hosts", "", 15),
             (Kind::Replacement, WatermarkKind::Store, "store", "", 15),

@@ -1,5 +1,6 @@
 //! Decides what a run does, from its facts and the operator's answers. Performs no I/O.
 
+use super::earlier::InputKind;
 use super::facts::{Examined, Facts};
 use super::jobs::{recover, revive, table};
 use crate::error::Error;
@@ -76,6 +77,7 @@ pub(super) fn decide(facts: &Facts, request: Request) -> Result<Decision, Error>
 
     decision.check_unused_margins(facts, answers);
     decision.require_answer(facts, answers);
+    decision.require_earlier_inputs(facts, answers);
     Ok(decision)
 }
 
@@ -144,6 +146,24 @@ impl Decision {
             } else {
                 plan.block(Concern::MayBeRestored);
                 sequence.part = Part::Included;
+            }
+        }
+    }
+
+    /// Blocks the plans that lack a kind of input with which an earlier run would have moved them.
+    fn require_earlier_inputs(&mut self, facts: &Facts, answers: Answers) {
+        let plans = self.sequences.iter_mut().flat_map(|sequence| sequence.plan.as_mut());
+        // The operator presents a key list as current, so it replaces any other input.
+        let in_doubt = plans.filter(|it| it.premises.is_in_doubt() && !it.evidence.has_key_list);
+        for plan in in_doubt.filter(|plan| plan.target.is_some()) {
+            let Some(earlier) = facts.earlier_inputs.get(&plan.evidence.name) else { continue };
+            for kind in earlier - &InputKind::of_plan(plan) {
+                let concern = Concern::EarlierInput(kind.options());
+                if answers.ignore_unreadable {
+                    plan.warnings.push(concern);
+                } else {
+                    plan.block(concern);
+                }
             }
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::decision::{Job, Request};
+use super::earlier::InputKinds;
 use super::margins::Margins;
 use crate::error::Error;
 use crate::evidence::Declaration;
@@ -16,6 +17,8 @@ use crate::values::SequenceName;
 pub(super) struct Facts {
     pub(super) sequences: BTreeMap<SequenceName, Examined>,
     pub(super) margins: Margins,
+    /// The inputs of the runs that have yet to move a sequence.
+    pub(super) earlier_inputs: BTreeMap<SequenceName, InputKinds>,
     /// The watermark locations that could not be listed.
     pub(super) unlisted: Vec<Unreadable>,
     /// The protection whose declaration the store has lost, as in a `TRUNCATE` (S32).

@@ -7,6 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::data::Tables;
 use super::decision::{Decision, Job, Planned, Request, decide};
+use super::earlier::InputKind;
 use super::facts::Examined;
 use super::{Input, RecoveryRun};
 use crate::catalog::{Batch, Catalog, moves};
@@ -122,6 +123,11 @@ impl<I: Input> RecoveryRun<I> {
         if matches!(job, Job::Recover | Job::Revive) {
             let chosen = self.facts.margins.choose(*answers);
             chosen.map_err(|error| self.catalog.store.refused(error))?;
+
+            let inputs = self.list_entries(Kind::Inputs).await?;
+            for (name, entry) in inputs.into_iter().filter(|(_, entry)| entry.is_open) {
+                self.facts.earlier_inputs.insert(name, InputKind::decode(entry.tag));
+            }
         }
 
         let lost = self.catalog.with_journal(|journal: Journal<'_>| async move {

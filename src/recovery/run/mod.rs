@@ -5,6 +5,7 @@
 
 mod data;
 mod decision;
+mod earlier;
 mod facts;
 mod gather;
 mod hosts;

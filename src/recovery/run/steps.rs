@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use futures_util::future::try_join;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::decision::Planned;
-use super::margins::{Margins, Written};
+use super::facts::Facts;
+use super::margins::Written;
 use super::{Input, RecoveryRun};
 use crate::catalog::{Batch, Catalog, admission, disk};
 use crate::error::Error;
+use crate::evidence::Kind;
 use crate::recovery::keys::Progress;
 use crate::recovery::{
     Action, Concern, KeyRecovery, Plan, Target, apply, apply_plan, dropped, parent, transfer,
@@ -35,7 +38,7 @@ impl Step {
         catalog: &'a Catalog,
         sequence: &'a mut Planned,
         keys: Option<&'a mut KeyRecovery>,
-        margins: &'a Margins,
+        facts: &'a Facts,
         on_progress: &'a mut Progress<'_>,
     ) -> Result<Written, Error> {
         let is_due = sequence.is_included() && !sequence.has_failed();
@@ -44,8 +47,16 @@ impl Step {
             (Self::Stop, keys) => stop(catalog, plan, keys, is_due, on_progress).await?,
             (Self::Recover, _) if !is_due => {}
             (Self::Recover, keys) => {
-                recover(catalog, plan, keys, on_progress).await?;
-                return margins.close(catalog, plan).await;
+                match recover(catalog, plan, keys, on_progress).await {
+                    // This takes several writes, so an outage may follow a change.
+                    Err(error) if error.is_retryable() => return Err(error.after_change()),
+                    recovered => recovered?,
+                }
+                let name = &plan.evidence.name;
+                if facts.earlier_inputs.contains_key(name) {
+                    catalog.for_recovery().close_entry(Kind::Inputs, name, Uuid::nil()).await?;
+                }
+                return facts.margins.close(catalog, plan).await;
             }
             (Self::Publish, Some(keys)) => keys.publish(plan, on_progress).await?,
             (Self::Publish, None) => apply::publish(catalog, plan).await?,
@@ -78,11 +89,11 @@ impl<I: Input> RecoveryRun<I> {
         for (batch, mut group) in
             [(Batch::new(catalog), ordinary), (Batch::one_at_a_time(catalog), per_key)]
         {
-            let margins = &facts.margins;
+            let known = &*facts;
             let outcomes = batch.run(&mut group, |catalog, (keys, sequence)| {
                 let keys = keys.as_deref_mut();
                 let mut on_progress = input.progress();
-                async move { step.take(&catalog, sequence, keys, margins, &mut on_progress).await }
+                async move { step.take(&catalog, sequence, keys, known, &mut on_progress).await }
             });
             let outcomes = outcomes.await;
 

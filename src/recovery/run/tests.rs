@@ -3,6 +3,7 @@
 use uuid::Uuid;
 
 use super::decision::{Job, Part, Request, decide};
+use super::earlier::InputKind;
 use super::facts::{Examined, Facts};
 use crate::evidence::{Declaration, Entry};
 use crate::recovery::answers::Selection;
@@ -18,7 +19,7 @@ const ID: Uuid = Uuid::from_u128(7);
 ///
 /// A sequence's name says what is known of it; see [`evidence`]. One that the operator has named
 /// ends in `!`. Its row is at 100 or unused, and any loss reaches 150.
-const CASES: [(&str, &str, &str); 27] = [
+const CASES: [(&str, &str, &str); 30] = [
     // Nothing shows a restore, and a scan cannot rule one out.
     ("healthy", "", "unanswered"),
     ("healthy-scanned", "", "unanswered"),
@@ -42,6 +43,10 @@ const CASES: [(&str, &str, &str); 27] = [
     ("UNFINISHED moved waiting", "complete", "keep 100, advance 1000000100"),
     ("UNFINISHED healthy moved!", "", "unanswered, keep 100"),
     ("UNFINISHED moved moved-lost", "incomplete", "advance 1000000100, advance 1000000150"),
+    // A later run needs the inputs of one that has not moved the sequence.
+    ("UNFINISHED BACKUP moved waiting", "incomplete", "keep 100, earlier-input"),
+    ("UNFINISHED BACKUP moved waiting", "incomplete ignore", "keep 100, advance 1000000100"),
+    ("BACKUP saved-as-stopped", "incomplete", "advance 1000000100"),
     // A table is continued without an answer only in a store that shows no loss.
     ("healthy new-scanned!", "", "TABLES restore 1000150"),
     ("new-scanned! stopped", "complete", "TABLES restore 150"),
@@ -80,6 +85,7 @@ fn outcome(facts: &Facts, request: Request) -> String {
 fn request(words: &str) -> Request {
     let add = |options: RecoveryOptions, word| match word {
         "margin" => options.margin(5),
+        "ignore" => options.ignore_unreadable(true),
         "revive" => options.revive(true),
         _ => options.complete(word == "complete"),
     };
@@ -105,6 +111,9 @@ fn facts(words: &str) -> Facts {
         };
         let entry = entry.map(|(is_open, tag)| (name.clone(), Entry { time: 1, is_open, tag }));
         facts.margins.entries.extend(entry);
+        if words.contains("BACKUP") {
+            facts.earlier_inputs.insert(name.clone(), [InputKind::Backup].into());
+        }
 
         let selection = if word.ends_with('!') { Selection::Named } else { others };
         facts.sequences.insert(name.clone(), Examined { selection, evidence: Ok(evidence(&name)) });
@@ -134,6 +143,8 @@ fn evidence(name: &SequenceName) -> Evidence {
         let saved = SavedSequence::new(if is("passed") { 50 } else { value }, definition, false);
         let created = Some(if is("again") { Uuid::max() } else { ID });
         evidence.supplied.saved.push(SavedSequence { is_stopped: true, created, ..saved });
+        let source = Source::Saved("backup".to_owned());
+        evidence.observations.push(Observation { source, value: saved.value });
     }
     evidence
 }

@@ -136,8 +136,8 @@ pub(crate) struct Args {
     /// rehearsal or an unrelated store
     #[arg(long, hide_short_help = true, conflicts_with = "all_watermarks")]
     own_watermarks: bool,
-    /// Proceed without evidence that cannot be read, and without keys that cannot be advanced; this
-    /// can reissue IDs
+    /// Proceed without evidence that cannot be read or that only an earlier run had, and without
+    /// keys that cannot be advanced; this can reissue IDs
     #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
     /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those

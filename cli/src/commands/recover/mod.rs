@@ -144,7 +144,7 @@ impl Run<'_> {
         if let Err(error) = result {
             if let Some(exit) = self.outage(&error) {
                 let failure = Failure::new(exit, "the recovery stopped").source(error);
-                return Err(failure.hint(self.retry_hint()).into());
+                return Err(failure.hint(self.outage_hint()).into());
             }
             match error {
                 // The sequences that have failed were reported above, and `finish` counts them.

@@ -117,10 +117,11 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
         } else {
             "to widen them, name the sequence and pass its whole definition".to_owned()
         }),
-        Concern::NoKeyEvidence | Concern::UnnamedKeys => Some(format!(
-            "for a key list, run {} with the same options",
-            Suggestion::RecoverKeys(name)
-        )),
+        Concern::NoKeyEvidence | Concern::UnnamedKeys => Some(
+            "for a key list, add --keys FILE to the next command, name only this sequence, and \
+             leave out the margin of any other"
+                .to_owned(),
+        ),
         Concern::NarrowColumn(narrow) if narrow.is_full() && plan.action == Action::Blocked => Some(
             "if only the margin does not fit, name the sequence and choose a smaller --margin; if \
              the column receives no new IDs, pass --yes"

@@ -74,6 +74,18 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Returns what to do after an outage, which may have followed a change.
+    pub(super) fn outage_hint(&self) -> String {
+        if !(self.continues_tables && self.args.execute) {
+            return self.retry_hint().to_owned();
+        }
+        format!(
+            "once the store is available, run {}, and repeat the command for each sequence that is \
+             missing or has not moved",
+            Suggestion::List
+        )
+    }
+
     pub(super) fn retry_hint(&self) -> &'static str {
         if self.leaves_unfinished() {
             "resolve the problem, and add any options that it needs to the next command"
@@ -237,11 +249,15 @@ impl Run<'_> {
         }
 
         if recovery.is_in_doubt() {
-            self.note(
-                "if the store has also lost an advance, pass a larger --margin; if it has lost an \
-                 earlier recovery, pass --incomplete and --lost-recoveries 1; if you have migrated \
-                 from SQL, pass --migration PLAN",
-            );
+            let earlier = if recovery.lost_recoveries() == 0 {
+                "if it has lost an earlier recovery, pass --incomplete and --lost-recoveries 1"
+            } else {
+                "do the same if a lost recovery had one"
+            };
+            self.note(&format!(
+                "if the store has also lost an advance, pass a larger --margin; {earlier}; if you \
+                 have migrated from SQL, pass --migration PLAN"
+            ));
         }
 
         if let Some(name) = recovery.omitted().next() {

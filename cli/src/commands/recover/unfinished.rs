@@ -9,11 +9,6 @@ use super::Run;
 use crate::report::Diagnostic;
 use crate::store_options;
 
-/// What a run that was refused cannot know, unlike the run that has failed.
-const UNKNOWN_TO_STORE: &str = ". Also pass the evidence and the margins of the earlier runs, such \
-    as --from, which the store does not keep. If this snapshot has been restored before, raise \
-    --lost-recoveries by one for each recovery that followed";
-
 impl Run<'_> {
     /// Returns whether this run has failed in a recovery that a later one can continue.
     pub(super) fn leaves_unfinished(&self) -> bool {
@@ -40,25 +35,31 @@ impl Run<'_> {
         let unanswered = &without(arguments, &["--complete", "--incomplete"], no_margin);
 
         // The restore may have erased every trace of the IDs that followed this recovery's margin.
-        let lost = self.recovery.lost_recoveries().saturating_add(1);
-        let start_over = Suggestion::StartRecoveryOver { lost, arguments: unanswered };
+        // Unless this run belongs to that recovery, it may also have erased later recoveries.
+        let least = self.recovery.lost_recoveries().saturating_add(1);
+        let lost = (!self.recovery.needs_choice()).then_some(least);
+        let mut start_over = format!(
+            "{}, which moves every sequence again",
+            Suggestion::StartRecoveryOver { lost, arguments: unanswered }
+        );
+        if lost.is_none() {
+            start_over = format!(
+                "{start_over}. N is {least} plus the number of recoveries that have begun after \
+                 that one. If any of these had a larger --margin or --key-margin, pass that too"
+            );
+        }
 
         let mut choices = match self.recovery.unfinished() {
             Some(id) => format!(
                 "if the store has not been restored since the recovery began, run {} to continue \
-                 it without a second margin. If it has, or you are not sure, run {start_over}, \
-                 which moves every sequence again",
+                 it without a second margin. If it has, or you are not sure, run {start_over}",
                 Suggestion::ContinueRecovery { id, arguments }
             ),
             None => format!(
-                "if the store has been restored since that recovery began, run {start_over}, which \
-                 moves every sequence again. Otherwise, leave out --continue if you need a further \
-                 recovery"
+                "if the store has been restored since that recovery began, run {start_over}. If it \
+                 has not, leave out --continue if you need a further recovery"
             ),
         };
-        if self.recovery.needs_choice() {
-            choices.push_str(UNKNOWN_TO_STORE);
-        }
         if !self.args.execute {
             choices.push_str(". Add --execute to apply a plan");
         }

@@ -34,7 +34,8 @@ pub(super) fn both_files_lost(case: &Case) {
         .with("LSEQ_WATERMARK_STORE", "sqlite:independent.db")
         .with("LSEQ_WATERMARK_DIR", "host");
     succeed(env, "lseq init --protection independent && lseq alloc orders --create --count 5");
-    succeed(env, "/bin/rm ids.db* independent.db* && lseq init");
+    succeed(env, "/bin/rm ids.db* independent.db* && (unset LSEQ_WATERMARK_STORE; lseq init)");
+    succeed(env, "lseq init");
     let recover = "lseq recover --all-watermarks";
     case.follow(env, &fail(env, recover), Suggestion::Refill, &[]);
     super::finish_recovery(env, recover);
@@ -176,9 +177,11 @@ pub(super) fn restore_during_a_recovery(case: &Case) {
     let issued = next(&env, "orders");
     std::fs::copy(env.path("snapshot.db"), env.path("ids.db")).unwrap();
 
-    let question = fail(&env, r#"lseq recover --complete --execute --margin 50 -- "$NAME""#);
-    let arguments = &arguments("--execute --margin 50");
-    case.follow(&env, &question, Suggestion::StartRecoveryOver { lost: 1, arguments }, &[]);
+    let question =
+        fail(&env, r#"lseq recover --complete --execute --margin 50 --above 9 -- "$NAME""#);
+    let arguments = &arguments("--execute --margin 50 --above 9");
+    let start_over = Suggestion::StartRecoveryOver { lost: None, arguments };
+    case.follow(&env, &question, start_over, &[("N", "1")]);
     assert!(next(&env, "orders") > issued);
 }
 

@@ -16,6 +16,7 @@ use crate::recover::unfinished::offered_id;
 const MAX_UNSTORED: i64 = 40;
 const DEFAULT_MARGIN: i64 = 1_000_000_000;
 const KEY_LIST: &str = "data.csv";
+const CONSENTS: [&str; 3] = ["--all-watermarks", "--yes", "--ignore-unreadable"];
 const START_OVER: &str = " --start-over";
 
 /// Whether the evidence is complete.
@@ -51,7 +52,7 @@ impl Run {
         let mut run = self.clone();
         if !self.has(sequence) {
             // The other arguments describe another sequence.
-            run.arguments.retain(|given| ["--all-watermarks", "--yes"].contains(&given.as_str()));
+            run.arguments.retain(|given| CONSENTS.contains(&given.as_str()));
             run.arguments.insert(0, sequence.to_owned());
         }
         if !options.is_empty() {
@@ -274,6 +275,11 @@ impl Operator {
                 run.add("--all-watermarks");
                 ("--all-watermarks", Remedy::Repeat)
             }
+            // The operator's margins cover even the loss of all evidence.
+            "earlier-input" => {
+                run.add("--ignore-unreadable");
+                ("--ignore-unreadable", Remedy::Repeat)
+            }
             "large-jump" => {
                 run.add("--yes");
                 ("--yes", Remedy::Repeat)
@@ -365,7 +371,9 @@ fn blockers(output: &str) -> Result<Vec<Blocker>> {
     let mut blockers = Vec::new();
     for line in output.lines() {
         let plan: Value = serde_json::from_str(line)?;
-        for blocker in plan["blockers"].as_array().into_iter().flatten() {
+        // The operator's margins only grow, so they cover those of lost recoveries.
+        let is_open = |blocker: &&Value| blocker["id"] != "lost-margins";
+        for blocker in plan["blockers"].as_array().into_iter().flatten().filter(is_open) {
             let mut names = ORDINARY.into_iter().chain([TICKETS, RESERVED]);
             let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
             let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");

@@ -154,7 +154,7 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
     for answer in ["--complete", "--margin 0"] {
         env.fails(
             1,
-            "recover --keys FILE tickets",
+            "add --keys FILE to the next command",
             &on("a", &continuing(&env, &format!("recover --execute {answer}"))),
         );
     }

@@ -62,7 +62,7 @@ fn unfinished_recovery_does_not_hide_a_further_restore() {
 fn printed_command_repeats_no_id_however_often_one_snapshot_is_restored() {
     let env = unfinished();
     let mut issued = vec![next(&env, "orders")];
-    let mut message = env.run(&["recover", "--execute"]);
+    let mut message = env.run(&words(&continuing(&env, "recover --execute")));
 
     for _ in 0..3 {
         std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
@@ -74,12 +74,92 @@ fn printed_command_repeats_no_id_however_often_one_snapshot_is_restored() {
 }
 
 #[test]
+fn refused_run_asks_how_many_recoveries_a_restore_has_undone() {
+    let env = unfinished();
+    env.copy("ids.db", "snapshot.db");
+    let mut issued = vec![next(&env, "orders")];
+
+    for later in 0..3 {
+        std::fs::copy(env.path("snapshot.db"), env.path("ids.db")).unwrap();
+        let question = env.run(&words(SMALL));
+        assert_contains!(question, "--lost-recoveries N ", "N is 1 plus the number of recoveries");
+        let answer = format!("--start-over --incomplete --lost-recoveries {}", 1 + later);
+        env.ok(&words(&format!("{SMALL} {answer}")));
+        issued.push(next(&env, "orders"));
+    }
+    assert_eq!(issued, [1_000_000_001, 3_000_000_001, 4_000_000_001, 5_000_000_001]);
+}
+
+/// Returns a restored store whose recovery with a backup has left `small` and `tickets` blocked.
+fn unfinished_with_backup() -> TestEnv {
+    let env = TestEnv::with_sequence(&["small", "--max=10000"]).with("LSEQ_WATERMARK_DIR", "off");
+    env.ok(&words("create tickets --per-key"));
+    env.copy("ids.db", "snapshot.db");
+    env.ok(&words("alloc small --count 200"));
+    env.ok(&words("alloc tickets --key acme --count 30"));
+    env.ok(&words("backup ids.jsonl"));
+    std::fs::copy(env.path("snapshot.db"), env.path("ids.db")).unwrap();
+
+    let first_run = words("recover --from ids.jsonl --incomplete --execute");
+    env.fails(1, "The recovery is unfinished", &first_run);
+    env
+}
+
+const MARGINS: &str = "recover --margin 100 --key-margin 5 --without-keys --incomplete --execute";
+
+#[test]
+fn later_run_needs_the_backup_of_an_earlier_one() {
+    for (choice, expected) in [(None, (301, 36)), (Some("--start-over"), (401, 41))] {
+        let env = unfinished_with_backup();
+        let choice = choice.map_or_else(|| continue_option(&env), str::to_owned);
+        let refusal = env.run(&words(&format!("{MARGINS} {choice}")));
+        assert_contains!(refusal, "small: blocked", "tickets: blocked", "earlier run had --from");
+
+        env.ok(&words(&continuing(&env, &format!("{MARGINS} --from ids.jsonl"))));
+        assert_eq!((next(&env, "small"), next(&env, "tickets:acme")), expected);
+
+        // The next recovery is a new one.
+        env.ok(&words(MARGINS));
+    }
+}
+
+#[test]
+fn later_run_needs_the_margin_and_the_last_id_of_an_earlier_one() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_DIR", "off");
+    let (margin, above) = ("--margin 5000000000", "--above 9000000000000000000");
+    let run = "recover orders --incomplete --execute";
+    env.fails(1, "pass --yes", &words(&format!("{run} {margin} {above}")));
+
+    let run = continuing(&env, run);
+    env.fails(1, "earlier run had --margin", &words(&format!("{run} --above 900")));
+    env.fails(1, "earlier run had --above", &words(&format!("{run} {margin}")));
+    env.ok(&words(&format!("{run} {margin} --above 900")));
+    assert_eq!(next(&env, "orders"), 5_000_000_901);
+}
+
+#[test]
+fn every_question_for_a_margin_includes_the_lost_recoveries() {
+    let env = unfinished_with_backup();
+    let question = "at least as large as that of every such recovery";
+    let count = |command: &str| env.run(&words(command)).matches(question).count();
+    assert_eq!(count(&continuing(&env, "recover --from ids.jsonl")), 0);
+    assert_eq!(count("recover --from ids.jsonl --start-over --incomplete"), 2);
+}
+
+#[test]
+fn operator_can_do_without_the_input_of_an_earlier_run() {
+    let env = unfinished_with_backup();
+    env.ok(&words(&continuing(&env, &format!("{MARGINS} --ignore-unreadable"))));
+    assert_eq!(next(&env, "small"), 101);
+}
+
+#[test]
 fn lost_recoveries_are_remembered_until_the_recovery_has_finished() {
     let env = unfinished();
     std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
     let first_run = words("recover --incomplete --lost-recoveries 2 --execute");
     env.fails(1, "The recovery is unfinished", &first_run);
-    env.fails(1, "--lost-recoveries 3", &["recover"]);
+    env.fails(1, "N is 3 plus", &["recover"]);
 
     let command = continuing(&env, SMALL);
     let higher_count = format!("{command} --incomplete --lost-recoveries 3");
@@ -89,7 +169,7 @@ fn lost_recoveries_are_remembered_until_the_recovery_has_finished() {
 
     // Only the command still has the count.
     std::fs::copy(env.path("before.db"), env.path("ids.db")).unwrap();
-    env.fails(1, "--lost-recoveries 3", &on("off", &command));
+    env.fails(1, "N is 3 plus", &on("off", &command));
 }
 
 #[test]
