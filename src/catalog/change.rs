@@ -103,11 +103,9 @@ async fn check_columns(
     let (None, _) = catalog.read_row(name).await? else { return Ok(advance) };
 
     let new = NewSequence {
-        name: name.clone(),
-        definition,
         value: definition.furthest(definition.initial_value(), advance.above),
-        is_per_key: false,
         has_explicit_start: true,
+        ..NewSequence::new(name, definition, false)
     };
     Ok(advance.recreate(columns::check(catalog, &new).await?))
 }

@@ -1,7 +1,7 @@
 //! Creates one or several sequences, and waits for the disks if the store skips ahead.
 
 use super::batch::{Batch, Outcomes};
-use super::columns::{self, NewSequence};
+use super::columns::{self, IfDenied, NewSequence};
 use super::{Catalog, Operation, SequenceInfo, admission, per_key};
 use crate::error::Error;
 use crate::protocol::Retry;
@@ -54,6 +54,26 @@ impl Creation {
     ) -> Result<Created, Error> {
         let definition = self.check_columns(catalog, &name).await?;
         self.write_and_wait(catalog, &name, definition).await
+    }
+
+    /// Creates a sequence for a caller of an ID server, which repeats that request in every
+    /// deployment. An existing sequence may therefore have been widened since.
+    #[boxed]
+    pub async fn create_for_caller(
+        self,
+        catalog: &Catalog,
+        name: &SequenceName,
+    ) -> Result<Created, Error> {
+        let new = NewSequence { if_denied: IfDenied::Refuse, ..self.sequence(name) };
+        let definition = check_new(catalog, &new).await?;
+
+        let result = self.write_and_wait(catalog, name, definition).await;
+        if let Err(Error::DefinitionMismatch { found, .. }) = result
+            && columns::limit(catalog, &new).await?.widens_to(&found)
+        {
+            return Self { definition: found, ..self }.write_and_wait(catalog, name, found).await;
+        }
+        result
     }
 
     /// Creates sequences with distinct names, which share one wait for the disks.
@@ -132,33 +152,11 @@ impl Creation {
         catalog: &Catalog,
         name: &SequenceName,
     ) -> Result<Definition, Error> {
-        let Self { definition, is_per_key, .. } = self;
-        if !columns::needs_check(&catalog.store, name, definition) {
-            return Ok(definition);
-        }
-        let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
-        if protocol.read_creation(deadline).await?.is_some() {
-            return Ok(definition);
-        }
+        check_new(catalog, &self.sequence(name)).await
+    }
 
-        let new = NewSequence {
-            name: name.clone(),
-            definition,
-            value: definition.initial_value(),
-            is_per_key,
-            has_explicit_start: definition.has_explicit_start(),
-        };
-        let refusal = match columns::check(catalog, &new).await {
-            Ok(limited) => return Ok(limited),
-            Err(refusal) => refusal,
-        };
-
-        // The rows may come from a client that has created the sequence in the meantime. Or the
-        // store has lost it, and its watermarks allow a repair or call for a full recovery.
-        match catalog.get(name).await {
-            Err(Error::NotFound { .. }) => Err(refusal),
-            found => found.map(|_| definition),
-        }
+    fn sequence(self, name: &SequenceName) -> NewSequence {
+        NewSequence::new(name, self.definition, self.is_per_key)
     }
 
     /// Fails if [`write`](Self::write) would refuse the name, and returns the sequence if it exists.
@@ -214,44 +212,40 @@ impl Creation {
         };
 
         if !created.is_new {
-            self.check_existing(catalog, name.clone(), &created.row)?;
+            self.check_existing(catalog, name.clone(), created.row).await?;
         }
         Ok(created)
     }
 
     /// Decides whether an existing sequence satisfies the request. Fails unless the request allows
     /// one, and its `row` has the requested kind and definition.
-    fn check_existing(
+    async fn check_existing(
         self,
         catalog: &Catalog,
         sequence: SequenceName,
-        row: &Row,
+        row: Row,
     ) -> Result<(), Error> {
         if !self.may_exist {
             let location = catalog.store.location_arc().clone();
             return Err(Error::AlreadyExists { sequence, location });
         }
 
-        let satisfies =
-            |row: &Row, wanted| columns::satisfies(&catalog.store, &sequence, row, wanted);
-        match (self.is_per_key, row.is_per_key()) {
-            (false, true) => Err(Error::KeyRequired { sequence }),
-            (true, false) => Err(Error::NotPerKey { sequence }),
-            (false, false) if satisfies(row, self.definition) => Ok(()),
-            (false, false) => {
-                let found = row.definition();
-                Err(Error::DefinitionMismatch { sequence, expected: self.definition, found })
-            }
+        let (row, expected) = match (self.is_per_key, row.is_per_key()) {
+            (false, true) => return Err(Error::KeyRequired { sequence }),
+            (true, false) => return Err(Error::NotPerKey { sequence }),
+            (false, false) => (row, self.definition),
+            // Keys are always strict, whether or not the request says so.
             (true, true) => {
-                // Keys are always strict, whether or not the request says so.
-                let expected = self.definition.to_strict();
-                let found = row.definition().to_strict();
-                if !satisfies(&Row { definition: Some(found), ..*row }, expected) {
-                    return Err(Error::DefinitionMismatch { sequence, expected, found });
-                }
-                Ok(())
+                let definition = Some(row.definition().to_strict());
+                (Row { definition, ..row }, self.definition.to_strict())
             }
+        };
+
+        let new = NewSequence::new(&sequence, expected, self.is_per_key);
+        if row.satisfies(&expected) || row.satisfies(&columns::limit(catalog, &new).await?) {
+            return Ok(());
         }
+        Err(Error::DefinitionMismatch { sequence, expected, found: row.definition() })
     }
 
     /// Waits until the row and its first ceiling are on disk (S33). Keys never skip, so they need no wait.
@@ -268,5 +262,33 @@ impl Creation {
             admission.await_room(name, Need::default()).await
         };
         wait.await.map(drop).map_err(Error::after_change)
+    }
+}
+
+/// See [`Creation::check_columns`].
+async fn check_new(catalog: &Catalog, new: &NewSequence) -> Result<Definition, Error> {
+    let NewSequence { ref name, definition, .. } = *new;
+    if !columns::needs_check(&catalog.store, name, definition) {
+        return Ok(definition);
+    }
+    let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
+    if protocol.read_creation(deadline).await?.is_some() {
+        return Ok(definition);
+    }
+
+    let refusal = match columns::check(catalog, new).await {
+        Ok(limited) => return Ok(limited),
+        Err(refusal) => refusal,
+    };
+
+    // The rows may come from a client that has created the sequence in the meantime. Or the store
+    // has lost it, and its watermarks allow a repair or call for a full recovery.
+    match catalog.get(name).await {
+        // Otherwise the user would stop the table's writers for a command that is refused too.
+        Err(Error::NotFound { .. }) if new.is_per_key => {
+            per_key::check_keys_are_allowed(catalog, name).await.and(Err(refusal))
+        }
+        Err(Error::NotFound { .. }) => Err(refusal),
+        found => found.map(|_| definition),
     }
 }

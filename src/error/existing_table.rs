@@ -19,19 +19,33 @@ pub(super) struct ExistingTable<'a> {
 }
 
 impl ExistingTable<'_> {
-    /// Like [`hint`](Self::hint), but also says how to overrule a wrong guess.
-    pub(super) fn hint_for_guess(self) -> String {
+    /// Adds how to overrule a wrong guess to a `hint`.
+    pub(super) fn with_other_table(self, hint: &str) -> String {
         let import = if self.is_per_key { " or you will import its counters," } else { "" };
         format!(
-            "{}. If the sequence is not meant for that table,{import} pass its first ID to \
-             `lseq create` with --start, or to `start_value` in Rust",
-            self.hint()
+            "{hint}. If the sequence is not meant for that table,{import} pass --ignore-table to \
+             `lseq create`, or use `ignore_table` in Rust"
         )
     }
 
     /// Names the command that continues the table's IDs, and the gap that it leaves.
     pub(super) fn hint(self) -> String {
-        let Self { name, columns, definition, is_per_key, id } = self;
+        self.hint_with(|command| command(self.columns))
+    }
+
+    /// Like [`hint`](Self::hint), but lets the user choose the column that holds the IDs.
+    pub(super) fn hint_for_each_column(self) -> String {
+        self.hint_with(|command| {
+            let choice = |column: &String| {
+                format!("{} if {column} holds those IDs", command(std::slice::from_ref(column)))
+            };
+            Vec::from_iter(self.columns.iter().map(choice)).join(", or ")
+        })
+    }
+
+    /// `commands` receives a function that returns the command for some of the columns.
+    fn hint_with(self, commands: impl Fn(&dyn Fn(&[String]) -> String) -> String) -> String {
+        let Self { name, definition, is_per_key, id, .. } = self;
         let definition = if is_per_key { definition.to_strict() } else { definition };
         let room = definition.remaining(id.unwrap_or(definition.initial_value()));
         let has_gap = !definition.is_strict() && room >= ROOM_FOR_GAP;
@@ -39,7 +53,9 @@ impl ExistingTable<'_> {
         // Without a definition, the recovery takes the bounds from the type of the column.
         let given = (definition != Definition::default()).then_some(&definition);
         let name = name.as_str();
-        let command = ContinueTable { name, columns, definition: given, is_per_key, has_gap };
+        let command = commands(&|columns| {
+            ContinueTable { name, columns, definition: given, is_per_key, has_gap }.to_string()
+        });
 
         let advice = if has_gap {
             format!(

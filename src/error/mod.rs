@@ -302,11 +302,11 @@ pub enum Error {
         source: StoreError,
     },
     /// A new sequence would repeat an ID in a column that the configuration file lists for it under
-    /// `[columns]`, or a table of the same name already has IDs. Nothing was changed.
-    #[error("sequence `{sequence}` was not created, because {}", if *is_guessed {
-        format!("{column} already has IDs, such as {id}")
-    } else {
+    /// `[columns]`, or in a table of the same name. Nothing was changed.
+    #[error("sequence `{sequence}` was not created, because {}", if *is_certain {
         format!("it would repeat ID {id} in {column}")
+    } else {
+        format!("it could issue {id}, which {column} already has")
     })]
     #[non_exhaustive]
     IdInUse {
@@ -324,6 +324,9 @@ pub enum Error {
         columns: Box<[String]>,
         /// Whether the columns were guessed from the sequence's name.
         is_guessed: bool,
+        /// Whether all the columns hold IDs. Otherwise, any of them may be something else, such as
+        /// a bucket.
+        is_certain: bool,
     },
 }
 
@@ -466,11 +469,16 @@ impl Error {
                 is_per_key,
                 id,
                 is_guessed,
+                is_certain,
                 ..
             } => {
                 let id = Some(id);
                 let table = ExistingTable { name: sequence, columns, definition, is_per_key, id };
-                if is_guessed { table.hint_for_guess() } else { table.hint() }
+                match (is_guessed, is_certain) {
+                    (false, _) => table.hint(),
+                    (true, true) => table.with_other_table(&table.hint()),
+                    (true, false) => table.with_other_table(&table.hint_for_each_column()),
+                }
             }
             Self::DefinitionMismatch { sequence, found, .. } => format!(
                 "a definition is immutable, but {} widens its bounds, provided no other system \

@@ -14,7 +14,6 @@ use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::runtime::{boxed, halfway_to};
-use crate::store::cql::CqlStore;
 use crate::store::cql::scan::{Column, look_up};
 use crate::values::IdRange;
 
@@ -34,7 +33,7 @@ impl Protocol {
         block: IdRange,
         deadline: Instant,
     ) -> Result<(), Error> {
-        let Some(store) = self.handle.downcast::<CqlStore>() else { return Ok(()) };
+        let Some(session) = self.handle.store().session() else { return Ok(()) };
         if self.state.has_checked_block.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -43,7 +42,7 @@ impl Protocol {
         let ids: Vec<_> = block.split(LOOKED_UP_IDS).0.into_iter().collect();
         for text in self.handle.columns_of(self.name()) {
             let Ok(column) = text.parse::<Column>() else { continue };
-            match timeout_at(deadline, look_up(store.session(), &column, &ids, deadline)).await {
+            match timeout_at(deadline, look_up(session, &column, &ids, deadline)).await {
                 Ok(Ok(None)) => {}
                 Ok(Ok(Some(id))) => {
                     let cause = StopCause::IdInUse { id, column: text.to_owned() };

@@ -15,6 +15,7 @@ use super::demand::MIN_LOOKAHEAD;
 use super::generator::{Generator, Policy};
 use super::outage_buffer::OutageBuffer;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
+use crate::catalog::columns::NewSequence;
 use crate::catalog::creation::Creation;
 use crate::catalog::{Catalog, admission, columns, protection};
 use crate::error::{Error, invalid};
@@ -292,23 +293,29 @@ impl SequenceBuilder {
     }
 
     async fn open(&self) -> Result<Sequence, Error> {
-        // Reading the columns can outlast the timeout, so it happens between two attempts.
-        let definition = self.expected.unwrap_or_default();
-        if self.create
-            && let Ok(name) = &self.name
-            && columns::needs_check(&self.store, name, definition)
-        {
-            let existing = Self { create: false, ..self.clone() };
-            match existing.try_open().await {
-                Err(Error::NotFound { .. }) => {}
-                opened => return opened,
-            }
-
-            let creation = Creation { definition, is_per_key: false, may_exist: true };
-            let limited = Some(creation.check_columns(&self.catalog(), name).await?);
-            return Self { limited, ..self.clone() }.try_open().await;
+        let (Ok(name), Some(definition)) = (&self.name, self.expected) else {
+            return self.try_open().await;
+        };
+        if !columns::needs_check(&self.store, name, definition) {
+            return self.try_open().await;
         }
-        self.try_open().await
+
+        // Reading the columns can outlast the timeout, so it happens between two attempts.
+        let catalog = self.catalog();
+        let mut opened = Self { create: false, ..self.clone() }.try_open().await;
+        if self.create && matches!(opened, Err(Error::NotFound { .. })) {
+            let creation = Creation { definition, is_per_key: false, may_exist: true };
+            let limited = Some(creation.check_columns(&catalog, name).await?);
+            opened = Self { limited, ..self.clone() }.try_open().await;
+        }
+
+        // The columns may have limited the sequence at its creation.
+        if let Err(Error::DefinitionMismatch { found, .. }) = opened
+            && found == columns::limit(&catalog, &NewSequence::new(name, definition, false)).await?
+        {
+            return Self { limited: Some(found), ..self.clone() }.try_open().await;
+        }
+        opened
     }
 
     pub(super) fn catalog(&self) -> Catalog {
@@ -426,7 +433,8 @@ impl SequenceBuilder {
             return Err(Error::KeyRequired { sequence });
         }
         if let Some(expected) = self.expected
-            && !columns::satisfies(&self.store, name, row, expected)
+            && !row.satisfies(&expected)
+            && self.limited != Some(found)
         {
             return Err(Error::DefinitionMismatch { sequence, expected, found });
         }

@@ -3,7 +3,11 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt;
+#[cfg(feature = "cassandra")]
+use std::sync::Arc;
 
+#[cfg(feature = "cassandra")]
+use scylla::client::session::Session;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -62,6 +66,12 @@ pub trait ClusterBackend: Sync {
     fn protection_note(&self) -> Option<&dyn ProtectionNote> {
         None
     }
+
+    /// Returns a session that can read the application's tables.
+    #[cfg(feature = "cassandra")]
+    fn session(&self) -> Option<&Arc<Session>> {
+        None
+    }
 }
 
 /// Returns whether `id` stands for a node whose host ID is the same in other clusters.
@@ -112,6 +122,11 @@ impl dyn Store {
 
     pub(crate) fn protection_note(&self) -> Option<&dyn ProtectionNote> {
         self.cluster()?.0.protection_note()
+    }
+
+    #[cfg(feature = "cassandra")]
+    pub(crate) fn session(&self) -> Option<&Arc<Session>> {
+        self.cluster()?.0.session()
     }
 }
 

@@ -41,6 +41,7 @@ pub struct Definition {
 #[derive(Clone, Copy, Debug, Default, Eq)]
 struct CreationOptions {
     has_explicit_start: bool,
+    ignores_table: bool,
     headroom: Headroom,
 }
 
@@ -133,6 +134,11 @@ impl Definition {
     /// Returns whether the user has chosen the first ID, and so vouches that it is unused.
     pub(crate) const fn has_explicit_start(&self) -> bool {
         self.creation.has_explicit_start
+    }
+
+    /// Returns whether a creation disregards the tables that are named like the sequence.
+    pub(crate) const fn ignores_table(&self) -> bool {
+        self.creation.ignores_table
     }
 
     /// Returns the headroom that a creation with this definition chooses.
@@ -323,6 +329,7 @@ pub struct DefinitionBuilder {
     max_value: Option<i64>,
     bounds_of_type: Option<(i64, i64)>,
     strict: bool,
+    ignores_table: bool,
     headroom: Headroom,
 }
 
@@ -330,7 +337,7 @@ impl DefinitionBuilder {
     /// Sets the first ID. Defaults to `min_value` if ascending and `max_value` if descending.
     ///
     /// Setting it also tells [`Catalog::create`](crate::Catalog::create) that you know where the
-    /// existing IDs end.
+    /// existing IDs end, even in a table that it cannot read.
     pub fn start_value(mut self, id: i64) -> Self {
         self.start_value = Some(id);
         self
@@ -376,6 +383,15 @@ impl DefinitionBuilder {
         self
     }
 
+    /// Sets whether a [creation](crate::Catalog::create) disregards the tables that are named like
+    /// the sequence. Defaults to `false`.
+    ///
+    /// If such a table does store the sequence's IDs, they can be issued again.
+    pub fn ignore_table(mut self, ignore: bool) -> Self {
+        self.ignores_table = ignore;
+        self
+    }
+
     /// Sets how many IDs a crash of the cluster may skip. Defaults to [`Headroom::Automatic`].
     ///
     /// This applies only when the sequence is created, and is not compared with an existing one. Use
@@ -395,8 +411,9 @@ impl DefinitionBuilder {
         let min_value = self.min_value.unwrap_or(if ascending { 1 } else { type_min });
         let max_value = self.max_value.unwrap_or(if ascending { type_max } else { -1 });
         let start_value = self.start_value.unwrap_or(if ascending { min_value } else { max_value });
-        let Self { strict, headroom, .. } = self;
-        let creation = CreationOptions { has_explicit_start: self.start_value.is_some(), headroom };
+        let Self { strict, ignores_table, headroom, .. } = self;
+        let has_explicit_start = self.start_value.is_some();
+        let creation = CreationOptions { has_explicit_start, ignores_table, headroom };
 
         Definition { start_value, increment_by, min_value, max_value, strict, creation }.check()
     }

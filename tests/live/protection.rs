@@ -13,7 +13,7 @@ use test_support::assert_contains;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::support::{Keyspace, TIMEOUT};
+use crate::support::{Keyspace, TIMEOUT, run};
 
 /// The optional methods that a [`Wrapper`] forwards.
 #[derive(Clone, Copy, PartialEq)]
@@ -88,4 +88,19 @@ async fn live_s32_a_wrapper_skips_ahead_or_is_refused() {
         let error = use_wrapper(&keyspace, forwards).await.unwrap_err();
         assert_contains!(error.hint().unwrap(), "`Store::cluster`");
     }
+}
+
+#[tokio::test]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_a_wrapper_compares_a_new_sequence_with_its_table() {
+    let keyspace = Keyspace::shared().await;
+    let store = keyspace.store();
+    let table = format!("\"{}\".beside_wrapper", store.keyspace());
+    run(&store, &format!("CREATE TABLE IF NOT EXISTS {table} (id bigint PRIMARY KEY)")).await;
+    run(&store, &format!("INSERT INTO {table} (id) VALUES (7)")).await;
+
+    let wrapped = StoreHandle::new(Wrapper(store, Forwards::WatermarksAndCluster));
+    let catalog = Client::from_handle(wrapped).await.unwrap().catalog().timeout(TIMEOUT);
+    let error = catalog.create("beside_wrapper", Definition::default()).await.unwrap_err();
+    assert!(matches!(error, Error::IdInUse { id: 7, .. }), "{error}");
 }

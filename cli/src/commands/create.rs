@@ -25,9 +25,9 @@ use crate::{headroom, refused_keys};
 /// the names cannot be used, none is created.
 ///
 /// A sequence is refused if it would repeat an ID in a column that the configuration file lists for
-/// it under `[columns]`, and ends where the narrowest of them does. Without --start, it is also
-/// refused if such a column cannot be read, or if none is listed and a table of the same name on
-/// the cluster has IDs.
+/// it under `[columns]`, or else in a table of the same name on the cluster. That can scan the whole
+/// table. The sequence ends where the narrowest of these columns does. If a listed column cannot be
+/// read, --start is required.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq create tickets --start 5001  Continue after existing IDs
@@ -56,12 +56,17 @@ pub(crate) struct Args {
     /// Succeed if the sequence already exists with the same definition
     #[arg(long)]
     if_not_exists: bool,
+    /// Do not compare the sequence with the tables of the same name; if one stores its IDs, they can
+    /// be issued again
+    #[arg(long, hide_short_help = true)]
+    ignore_table: bool,
 }
 
 impl Args {
     /// Creates the named sequences. After a partial failure, still prints those that are ready.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let builder = self.definition.strict_if(self.per_key).builder();
+        let builder = builder.ignore_table(self.ignore_table);
         let definition =
             builder.headroom(self.headroom.unwrap_or_default()).build().map_err(Error::from)?;
         let names = parse_names(&self.names)?;

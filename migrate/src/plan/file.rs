@@ -133,7 +133,10 @@ fn parse_entry(name: String, entry: Entry) -> Result<(Planned, Details), ParseEr
     let mut definition = Definition::builder()
         .start_value(entry.start_value)
         .increment_by(increment_by)
-        .strict(entry.strict);
+        .strict(entry.strict)
+        // The start follows the source's IDs. Only the columns that the operator has listed may
+        // delay a migration with a scan.
+        .ignore_table(true);
     if let Some(id) = entry.min_value {
         definition = definition.min_value(id);
     }

@@ -145,7 +145,7 @@ impl Planned {
         let old = self.definition;
         let start = boundary.saturating_add(old.increment_by());
         let moved = Definition::builder().start_value(start).increment_by(old.increment_by());
-        let moved = moved.min_value(old.min_value().min(start));
+        let moved = moved.min_value(old.min_value().min(start)).ignore_table(true);
         self.definition = moved.max_value(old.max_value().max(start)).build().unwrap_or(old);
     }
 }

@@ -1,7 +1,9 @@
 //! Gives the layers above the store access to the cluster's nodes and replicas.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use scylla::client::session::Session;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -43,6 +45,10 @@ impl ClusterBackend for CqlStore {
 
     fn protection_note(&self) -> Option<&dyn ProtectionNote> {
         Some(self)
+    }
+
+    fn session(&self) -> Option<&Arc<Session>> {
+        Some(&self.executor.session)
     }
 }
 

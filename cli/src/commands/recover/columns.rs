@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::ScannedColumn;
-use lamport_seq::__private::cql::scan::{Column, ScanOptions, ScanSummary, scan, scan_keys};
+use lamport_seq::__private::cql::scan::{
+    Column, ScanOptions, ScanSummary, scan, scan_keys, session_of,
+};
 use lamport_seq::__private::recovery::KeyValues;
 use lamport_seq::recovery::Source;
-use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::{StoreError, StoreErrorKind};
+use lamport_seq::store::StoreError;
 use lamport_seq::{Definition, SequenceName};
 use tokio::task::block_in_place;
 
@@ -54,7 +55,7 @@ impl<'a> Columns<'a> {
         connection: &'a Connection,
     ) -> Result<Self, Failure> {
         let mut known = requested.clone();
-        if !args.no_scan && !args.publish && cluster(connection).is_ok() {
+        if !args.no_scan && !args.publish && session_of(connection.store.store()).is_ok() {
             known.extend(context.tables()?.columns.iter().cloned());
         }
 
@@ -81,7 +82,7 @@ impl<'a> Columns<'a> {
 
     /// Returns whether a sequence has no column, although the store would allow a scan.
     pub(super) fn is_missing_for(&self, name: &SequenceName) -> bool {
-        cluster(self.connection).is_ok() && self.of(name).next().is_none()
+        session_of(self.connection.store.store()).is_ok() && self.of(name).next().is_none()
     }
 
     pub(super) fn has_keys(&self, name: &SequenceName) -> bool {
@@ -120,7 +121,7 @@ impl<'a> Columns<'a> {
         let options = definition.map_or(options, |definition| options.definition(definition));
 
         self.scan_requested(name, definition.unwrap_or_default(), |column| {
-            let session = cluster(connection)?.session();
+            let session = session_of(connection.store.store())?;
             connection.wait(scan(session, column, options, &mut progress_bar(printer)))
         })
     }
@@ -131,7 +132,7 @@ impl<'a> Columns<'a> {
         let definition = values.definition();
 
         self.scan_requested(name, definition, |column| {
-            let session = cluster(connection)?.session();
+            let session = session_of(connection.store.store())?;
             let mut add = |key: &_, id| values.add_scanned(key, id);
             let mut bar = progress_bar(printer);
             connection.wait(scan_keys(session, column, options, definition, &mut add, &mut bar))
@@ -171,9 +172,4 @@ impl<'a> Columns<'a> {
     fn of(&self, name: &SequenceName) -> impl Iterator<Item = &Entry> {
         self.entries.iter().filter(move |entry| entry.sequence == *name)
     }
-}
-
-fn cluster(connection: &Connection) -> Result<&CqlStore, StoreError> {
-    let message = "the store is not a Cassandra or ScyllaDB cluster";
-    connection.store.downcast().ok_or_else(|| StoreError::new(StoreErrorKind::Refused, message))
 }

@@ -110,7 +110,7 @@ fn live_rows_of_a_concurrent_creator_are_no_reason_to_refuse() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_table_of_the_same_name_needs_an_explicit_start() {
+fn live_a_table_of_the_same_name_refuses_only_the_ids_that_it_has() {
     let live = Live::ready();
     let env = &live.env;
     let suffix = env.name().to_lowercase();
@@ -121,6 +121,10 @@ fn live_a_table_of_the_same_name_needs_an_explicit_start() {
         "CREATE TABLE $.empty_# (id bigint PRIMARY KEY)",
         "CREATE TABLE $.clustered_# (customer int, id bigint, PRIMARY KEY (customer, id))",
         "CREATE TABLE $.keyed_# (tenant text, n int, PRIMARY KEY (tenant, n))",
+        "CREATE TABLE $.bucket_# (day int, n bigint, PRIMARY KEY (day, n))",
+        "CREATE TABLE $.small_# (id int PRIMARY KEY)",
+        "INSERT INTO $.bucket_# (day, n) VALUES (20270108, 5)",
+        "INSERT INTO $.small_# (id) VALUES (0)",
         "INSERT INTO $.full_# (id) VALUES (3)",
         "INSERT INTO $.clustered_# (customer, id) VALUES (1, 70)",
         "INSERT INTO $.keyed_# (tenant, n) VALUES ('acme', 8)",
@@ -128,11 +132,14 @@ fn live_a_table_of_the_same_name_needs_an_explicit_start() {
     plain(&statements.map(named)).unwrap();
 
     for (command, found) in [
-        ("create other FULL_#", "full_#.id already has IDs, such as 3"),
-        ("alloc full_# --create", "full_#.id already has IDs"),
-        ("serve --http=127.0.0.1:0 --create=full_#", "full_#.id already has IDs"),
-        ("create clustered_#", "clustered_#.id already has IDs, such as 70"),
-        ("alloc keyed_# --key=acme --create", "keyed_#.n:tenant already has IDs"),
+        ("create other FULL_#", "would repeat ID 3 in"),
+        ("create full_# --start=3", "would repeat ID 3 in"),
+        ("alloc full_# --create", "full_#.id"),
+        ("serve --http=127.0.0.1:0 --create=full_#", "full_#.id"),
+        ("create clustered_#", "would repeat ID 70 in"),
+        ("alloc keyed_# --key=acme --create", "keyed_#.n:tenant"),
+        ("create bucket_#", "bucket_#.day holds those IDs, or `lseq recover"),
+        ("create bucket_# --start=6", "--ignore-table"),
     ] {
         env.fails(1, &named(found), &words(&named(command)));
     }
@@ -146,9 +153,21 @@ fn live_a_table_of_the_same_name_needs_an_explicit_start() {
     for name in ["empty_#", "keyed_#"] {
         assert_eq!(env.ok(&["alloc", &named(name), "--create"]), "1\n");
     }
-    let explicit = Definition::builder().start_value(1).build().unwrap();
-    assert_eq!(open(explicit).unwrap().blocking_next_id().unwrap(), 1);
-    env.ok(&["create", &named("full_#"), "--if-not-exists"]);
+    let beyond = Definition::builder().start_value(4).build().unwrap();
+    assert_eq!(open(beyond).unwrap().blocking_next_id().unwrap(), 4);
+    assert_contains!(env.ok(&words(&named("create bucket_# --ignore-table"))), "start 1 ");
+
+    // The limit of a column is no difference, but one that the user has chosen is.
+    for _ in 0..2 {
+        assert_contains!(
+            env.ok(&words(&named("create small_# --if-not-exists"))),
+            "max 2147483647"
+        );
+        let small = client.sequence(named("small_#")).create_if_missing(Definition::default());
+        small.open_blocking().unwrap();
+    }
+    env.ok(&words("create chosen --type=int"));
+    env.fails(1, "max 2147483647", &words("create chosen --if-not-exists"));
 
     let refusal = env.run(&["create", &named("clustered_#")]);
     let command = refusal.split('`').find(|text| text.starts_with("lseq recover")).unwrap();
@@ -232,7 +251,7 @@ fn an_empty_table_is_read_once() {
         assert!(attempt.has_continued, "{}", attempt.output);
         assert_eq!(attempt.table_reads, [Consistency::All]);
     }
-    assert_eq!(create_on_mock(GUESSED, "--start=1", |_| ()).table_reads, []);
+    assert_eq!(create_on_mock(GUESSED, "--ignore-table", |_| ()).table_reads, []);
 }
 
 #[test]

@@ -37,7 +37,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 pub use self::column::{Column, InvalidColumn};
-pub(crate) use self::guess::guess_columns;
+pub(crate) use self::guess::{Guess, guess_columns};
 pub use self::keys::scan_keys;
 pub(crate) use self::lookup::look_up;
 pub use self::options::ScanOptions;
@@ -47,7 +47,7 @@ pub use self::summary::ScanSummary;
 pub(crate) use self::summary::fits;
 pub(crate) use super::failure::is_select_denied;
 use crate::runtime::boxed;
-use crate::store::{StoreError, StoreErrorKind, refused};
+use crate::store::{Store, StoreError, StoreErrorKind, refused};
 use crate::values::ColumnType;
 
 /// Enough for the highest concurrency and for smooth progress, yet quick on a small table.
@@ -65,6 +65,12 @@ pub struct ScanProgress<'a> {
     pub total: u64,
     /// The number of rows read so far.
     pub rows: u64,
+}
+
+/// Returns the session with which to read the application's tables. Fails unless `store` is a
+/// cluster, or a wrapper around one.
+pub fn session_of(store: &Arc<dyn Store>) -> Result<&Arc<Session>, StoreError> {
+    store.session().ok_or_else(|| refused("the store is not a Cassandra or ScyllaDB cluster"))
 }
 
 /// Reads every value of an integer column. Dropping the future cancels the scan.

@@ -28,8 +28,13 @@ pub(super) struct ColumnSchema {
 }
 
 impl ColumnSchema {
+    /// Returns the column's type, if it is an integer.
+    pub(super) fn integer_type(&self) -> Option<ColumnType> {
+        ColumnType::ALL.into_iter().find(|integer| integer.name() == self.cql_type)
+    }
+
     pub(super) fn is_integer(&self) -> bool {
-        ColumnType::ALL.iter().any(|integer| integer.name() == self.cql_type)
+        self.integer_type().is_some()
     }
 
     /// Returns whether the column can supply a part of a key of a per-key sequence.
@@ -47,15 +52,17 @@ impl TableSchema {
     ) -> Result<Self, StoreError> {
         let cql = "SELECT position, column_name, kind, type FROM system_schema.columns \
                    WHERE keyspace_name = ? AND table_name = ?";
-        let rows: Vec<(i32, String, String, String)> =
-            system_rows(session, cql, &(keyspace, table), timeout).await?;
+        system_rows(session, cql, &(keyspace, table), timeout).await.map(Self::from_rows)
+    }
 
+    /// Takes the position, name, kind and type of each column.
+    pub(super) fn from_rows(rows: Vec<(i32, String, String, String)>) -> Self {
         let mut columns = Vec::new();
         for (position, name, kind, cql_type) in rows {
             columns.push(ColumnSchema { position, name, kind, cql_type });
         }
         columns.sort_by_key(|column| column.position);
-        Ok(Self { columns })
+        Self { columns }
     }
 
     /// Returns the type of `column`. Fails unless it is an integer, and its key columns are usable.
