@@ -33,6 +33,7 @@ pub mod admin {
     pub use crate::catalog::columns::with_configured_names;
     pub use crate::catalog::creation::{Created, Creation};
     pub use crate::catalog::disk::disk_wait;
+    pub use crate::catalog::identity::identities;
     pub use crate::catalog::in_service::{InService, list_in_service};
     pub use crate::catalog::inventory::{
         created_names, known_names, list_lost, list_omitted, restore_creations,
@@ -111,7 +112,7 @@ pub mod simulation {
 
 /// The nodes and replicas of a cluster, and reports on watermarks.
 pub mod store {
-    pub use crate::evidence::{FoundWatermark, WatermarkFailure, WatermarkReport};
+    pub use crate::evidence::{FoundWatermark, Identities, WatermarkFailure, WatermarkReport};
     pub use crate::store::internal::*;
 }
 

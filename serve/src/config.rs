@@ -19,11 +19,13 @@ const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 /// settings.
 #[derive(Clone, Debug)]
 #[must_use]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
     no_tls: bool,
     pub(crate) public_metrics: bool,
+    pub(crate) allow_create: bool,
     pub(crate) idle_timeout: Option<Duration>,
     pub(crate) http_idle_timeout: Duration,
     pub(crate) client_memory: usize,
@@ -42,6 +44,7 @@ impl Config {
             password_file: None,
             no_tls: false,
             public_metrics: false,
+            allow_create: false,
             idle_timeout: None,
             http_idle_timeout: Duration::from_secs(60),
             client_memory: 64 * MIB,
@@ -69,6 +72,12 @@ impl Config {
     /// names of sequences and how fast they advance.
     pub fn public_metrics(mut self, public: bool) -> Self {
         self.public_metrics = public;
+        self
+    }
+
+    /// Lets HTTP clients create the sequences that are missing. This is off by default.
+    pub fn allow_create(mut self, allowed: bool) -> Self {
+        self.allow_create = allowed;
         self
     }
 

@@ -23,6 +23,7 @@ pub(crate) mod creation;
 pub(crate) mod disk;
 pub(crate) mod dropping;
 mod explain;
+pub(crate) mod identity;
 pub(crate) mod in_service;
 mod info;
 pub(crate) mod inventory;
@@ -144,12 +145,13 @@ impl Catalog {
     /// On a cluster, the sequence must not start inside the IDs of an existing table:
     ///
     /// - The catalog of a [`Client`](crate::Client) reads the columns that its configuration lists
-    ///   for the sequence, and limits the definition to the IDs that they can hold. That can scan
-    ///   whole tables, and each page has its own timeout.
-    /// - If none is listed, no table of the same name may have IDs in its primary key.
+    ///   for the sequence.
+    /// - If none is listed, it reads the primary keys of the tables of the same name, unless the
+    ///   definition [ignores](crate::DefinitionBuilder::ignore_table) them.
     ///
-    /// With an explicit [`start_value`](crate::DefinitionBuilder::start_value), only the listed
-    /// columns that exist and that this role may read are checked.
+    /// That can scan whole tables, and each page has its own timeout. The definition is limited to
+    /// the IDs that the columns can hold. A listed column that cannot be read needs an explicit
+    /// [`start_value`](crate::DefinitionBuilder::start_value).
     ///
     /// # Errors
     ///

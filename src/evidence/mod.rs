@@ -59,6 +59,7 @@ pub(crate) use self::goal::{Repair, RepairWrite};
 pub(crate) use self::heartbeat_entries::Heartbeat;
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
+pub use self::journal::Identities;
 pub(crate) use self::journal::{
     Choice, Conversion, DeclarationEntry, Declarations, Entry, Journal, Kind, SkipTarget, Subject,
     name_of,

@@ -21,6 +21,7 @@ use super::move_lock::{self, Lock};
 use super::{
     Input, KeyAdvance, KeyValues, Plan, RecoveryOptions, RecoveryRun, dropped, read_evidence,
 };
+use crate::catalog::identity;
 use crate::catalog::protection::{first_per_key, read_protection, refuses_keys, watch_nodes};
 use crate::catalog::{
     Advance, Batch, Catalog, Operation, admission, blocked, changed, clones, dropping, inventory,
@@ -191,6 +192,8 @@ impl<I: Input> Transfer<I> {
         clones::record_original(target).await?;
         let origin = &self.source;
         let source = moves::store_tag(origin).await?;
+        // The callers of the source's ID servers must accept those of the target.
+        identity::add(target, &identity::identities(origin).await?).await?;
 
         let copies = Batch::new(target).try_run(self.pending(), |target, sequence| async move {
             let name = &sequence.name;

@@ -126,7 +126,7 @@ pub(super) fn describe(info: &SequenceInfo) -> Value {
     })
 }
 
-fn definition(definition: &Definition) -> Value {
+pub(super) fn definition(definition: &Definition) -> Value {
     json!({
         "start_value": definition.start_value().to_string(),
         "increment_by": definition.increment_by().to_string(),

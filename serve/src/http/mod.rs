@@ -4,6 +4,7 @@
 //! startup to shutdown, and the *budget* is what remains of the client memory limit.
 
 mod auth;
+mod creation;
 mod diagnostics;
 mod ids;
 mod listing;
@@ -25,10 +26,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::body::Incoming;
-use hyper::header::{CONNECTION, HeaderValue};
+use hyper::header::{CONNECTION, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, StatusCode};
+use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use lamport_seq::__private::concurrent::spawn_blocking;
 use tokio::sync::Semaphore;
@@ -49,6 +50,9 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// How many `/metrics` responses may be in memory. They are exempt from the client memory budget,
 /// so that scrapes succeed when it is exhausted.
 const MAX_SCRAPES: usize = 4;
+
+/// The header with the identities of the store, and of the stores that it has replaced.
+const STORE: HeaderName = HeaderName::from_static("lseq-store");
 
 const OPEN_API: &str = include_str!("openapi.json");
 
@@ -95,11 +99,21 @@ impl Http {
         let method = request.method().clone();
         let uri = request.uri().clone();
         // A client may send a nonce, which is echoed so that it can detect a replayed response.
-        let (result, nonce) = match request::nonce(request.headers()) {
-            Ok(nonce) => (self.dispatch(request, session, stage).await, nonce),
+        let (admitted, nonce) = match request::nonce(request.headers()) {
+            Ok(nonce) => (self.admit(&request, session), nonce),
             Err(error) => (Err(error), None),
         };
+        let names_store = admitted.as_ref().is_ok_and(Route::is_of_sequence);
+        let result = match admitted {
+            Ok(route) => self.dispatch(route, request, session, stage).await,
+            Err(error) => Err(error),
+        };
         let mut response = result.unwrap_or_else(HttpError::into_response);
+
+        if names_store && let Some(identity) = self.shared.ids.identity.text() {
+            let value = HeaderValue::from_str(&identity).expect("UUIDs are valid in a header");
+            response.headers_mut().insert(STORE, value);
+        }
 
         let status = response.status();
         let path = uri.path();
@@ -121,14 +135,14 @@ impl Http {
         response
     }
 
-    /// Checks that the connection may make this request, and runs the handler of its route.
+    /// Runs the handler of a request's route.
     async fn dispatch(
         &self,
+        route: Route,
         request: Request<Incoming>,
         session: &Session,
         stage: Stage,
     ) -> Result<Response, HttpError> {
-        let route = self.admit(&request, session)?;
         let Shared { ids, credentials, .. } = &self.shared;
         let context = &session.context;
 
@@ -141,8 +155,11 @@ impl Http {
                 // If the allocation is still held back deliberately when the client is about to
                 // time out, respond with the reason.
                 let allocation = pin!(ids::allocate(ids, &name, &requested, &context.budget));
-                let waiting_for = || ids.waiting_for(&name);
-                context.timed(waits::explain(&name, allocation, timeout, waiting_for)).await
+                let reason = || ids.waiting_for(&name).map(|cause| waits::for_ids(&name, cause));
+                context.timed(waits::explain(allocation, timeout, reason)).await
+            }
+            Route::Sequence(name) if request.method() == Method::PUT => {
+                Box::pin(self.create(&name, request)).await
             }
             Route::Sequence(name) => {
                 let key = request::key(request.uri().query().unwrap_or_default())?;
@@ -160,6 +177,23 @@ impl Http {
             Route::OpenApi => Ok(response(StatusCode::OK, JSON, OPEN_API)),
             Route::Page => Ok(page::render()),
         }
+    }
+
+    /// Responds to a request that creates a sequence if it is missing.
+    async fn create(&self, name: &str, request: Request<Incoming>) -> Result<Response, HttpError> {
+        let Shared { ids, credentials, config } = &self.shared;
+        auth::check_origin(credentials, request.headers())?;
+        if !config.allow_create {
+            return Err(creation::not_allowed(name));
+        }
+
+        let timeout = waits::client_timeout(request.headers())?;
+        let (head, body) = request.into_parts();
+        let hint = "send an empty body, and put the definition in the URL: `?start=1000`";
+        request::check_empty(body, hint).await?;
+
+        let creation = creation::create(ids, name, head.uri.query().unwrap_or_default());
+        waits::explain(creation, timeout, || Some(waits::for_creation(name))).await
     }
 
     /// Returns the route of a request, if this connection may use it with the request's method.
@@ -248,6 +282,7 @@ pub(crate) fn parse(path: &str, query: &str, authorization: &[u8]) -> bool {
     Route::parse(path).is_ok()
         | request::count(query).is_ok()
         | request::key(query).is_ok()
+        | creation::parse(query).is_ok()
         | request::format(query, None).is_ok()
         | password
 }

@@ -80,15 +80,21 @@ impl IdRequest {
         let key = key(query)?;
         let format = format(query, request.headers().get(ACCEPT))?;
 
-        let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
-        match empty {
-            Ok(true) => Ok(Self { count, key, format }),
-            Ok(false) => Err(HttpError::bad_request("the request has a body")
-                .hint("send an empty body, and put the count in the URL: `/ids?count=5`")),
-            Err(_) => {
-                Err(HttpError::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the body"))
-            }
-        }
+        let hint = "send an empty body, and put the count in the URL: `/ids?count=5`";
+        check_empty(request.into_body(), hint).await?;
+        Ok(Self { count, key, format })
+    }
+}
+
+/// Fails with `hint` if a request has a body.
+pub(super) async fn check_empty(
+    body: impl Body<Data = Bytes> + Unpin,
+    hint: &str,
+) -> Result<(), HttpError> {
+    match timeout(LOGIN_TIMEOUT, is_empty(body)).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(HttpError::bad_request("the request has a body").hint(hint)),
+        Err(_) => Err(HttpError::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the body")),
     }
 }
 

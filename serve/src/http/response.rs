@@ -72,6 +72,11 @@ impl HttpError {
         Self::new(StatusCode::BAD_REQUEST, detail)
     }
 
+    /// Returns a 409 error for a sequence that cannot be created as it was requested.
+    pub(super) fn conflict(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::CONFLICT, detail)
+    }
+
     fn of_kind(kind: &'static str, status: StatusCode, detail: impl Into<String>) -> Self {
         Self { status, kind, detail: detail.into(), hint: None, header: None }
     }

@@ -9,7 +9,7 @@ use super::response::HttpError;
 pub(super) enum Route {
     /// Allocates IDs from the named sequence.
     Ids(String),
-    /// Describes the named sequence.
+    /// Describes or creates the named sequence.
     Sequence(String),
     /// The status of all sequences, as JSON.
     Sequences,
@@ -50,6 +50,7 @@ impl Route {
     pub(super) fn allows(&self, method: &Method) -> bool {
         match self {
             Self::Ids(_) => method == Method::POST,
+            Self::Sequence(_) if method == Method::PUT => true,
             // HAProxy's `option httpchk /readyz` sends OPTIONS.
             Self::Alive | Self::Ready if method == Method::OPTIONS => true,
             _ => matches!(*method, Method::GET | Method::HEAD),
@@ -73,15 +74,20 @@ impl Route {
 
     /// Returns the error for a request with the wrong method.
     pub(super) fn wrong_method(&self) -> HttpError {
-        if matches!(self, Self::Ids(_)) {
-            return HttpError::method("POST", "IDs can only be allocated with POST")
-                .hint("use `curl -X POST`; a cached GET response would duplicate IDs");
-        }
-        let error = HttpError::method("GET, HEAD", "this path only supports GET and HEAD");
         match self {
-            Self::Sequence(_) => error.hint("POST /v1/sequences/{name}/ids allocates an ID"),
-            _ => error,
+            Self::Ids(_) => HttpError::method("POST", "IDs can only be allocated with POST")
+                .hint("use `curl -X POST`; a cached GET response would duplicate IDs"),
+            Self::Sequence(_) => {
+                HttpError::method("GET, HEAD, PUT", "this path only supports GET, HEAD and PUT")
+                    .hint("POST /v1/sequences/{name}/ids allocates an ID")
+            }
+            _ => HttpError::method("GET, HEAD", "this path only supports GET and HEAD"),
         }
+    }
+
+    /// Returns whether the response concerns one sequence, and so names its store.
+    pub(super) fn is_of_sequence(&self) -> bool {
+        matches!(self, Self::Ids(_) | Self::Sequence(_))
     }
 }
 

@@ -28,28 +28,28 @@ pub(super) fn client_timeout(headers: &HeaderMap) -> Result<Option<Duration>, Ht
     }
 }
 
-/// Runs `allocation`, but responds with status 503 shortly before the client's timeout if it is
-/// `waiting_for` something then.
+/// Runs `work`, but responds with status 503 shortly before the client's timeout if there is a
+/// `reason` for the wait then.
 pub(super) async fn explain(
-    name: &str,
-    allocation: impl Future<Output = Result<Response, HttpError>>,
+    work: impl Future<Output = Result<Response, HttpError>>,
     client_timeout: Option<Duration>,
-    waiting_for: impl FnOnce() -> Option<WaitingFor>,
+    reason: impl FnOnce() -> Option<Response>,
 ) -> Result<Response, HttpError> {
-    let mut allocation = pin!(allocation);
-    let Some(limit) = client_timeout else { return allocation.await };
+    let mut work = pin!(work);
+    let Some(limit) = client_timeout else { return work.await };
 
     let transit = MAX_TRANSIT.min(limit / 5);
-    if let Ok(result) = timeout(limit.saturating_sub(transit), &mut allocation).await {
+    if let Ok(result) = timeout(limit.saturating_sub(transit), &mut work).await {
         return result;
     }
-    match waiting_for() {
-        Some(cause) => Ok(waiting(name, cause)),
-        None => allocation.await,
+    match reason() {
+        Some(response) => Ok(response),
+        None => work.await,
     }
 }
 
-fn waiting(name: &str, cause: WaitingFor) -> Response {
+/// Returns the reason why the IDs of a sequence are held back.
+pub(super) fn for_ids(name: &str, cause: WaitingFor) -> Response {
     let (value, awaited, seconds) = match cause {
         WaitingFor::Disks => ("disks", "for the cluster's disks", 15),
         WaitingFor::Replica => ("replica", "until a replica responds, or is known to be down", 20),
@@ -58,6 +58,19 @@ fn waiting(name: &str, cause: WaitingFor) -> Response {
         "the next IDs of `{name}` are waiting {awaited}, which takes about {seconds} seconds with \
          Cassandra's default settings; a longer timeout covers this wait"
     );
+    waiting(value, detail)
+}
+
+/// Returns the reason why a creation has not finished yet.
+pub(super) fn for_creation(name: &str) -> Response {
+    let detail = format!(
+        "the server is still creating `{name}`, which waits about 15 seconds for the cluster's \
+         disks, and may scan a table of that name; repeat the request to get the result"
+    );
+    waiting("creation", detail)
+}
+
+fn waiting(value: &'static str, detail: String) -> Response {
     let mut response = HttpError::unavailable(detail).into_response();
     response.headers_mut().insert(WAITING_FOR, HeaderValue::from_static(value));
     response
@@ -74,7 +87,8 @@ mod tests {
             sleep(Duration::from_secs(15)).await;
             Ok(Response::default())
         };
-        let result = explain("orders", allocation, limit, || cause).await;
+        let result =
+            explain(allocation, limit, || cause.map(|cause| for_ids("orders", cause))).await;
         result.unwrap_or_else(HttpError::into_response)
     }
 

@@ -32,6 +32,8 @@ pub(crate) enum AllocError {
     ShuttingDown,
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
+    #[error("too many sequences are being created, so this one was not; retry")]
+    TooManyCreations,
     /// This server's watermark directory failed. Another server may still work.
     #[error("{error}: {cause}")]
     Directory { error: Box<Error>, cause: Box<StoreError> },
@@ -92,7 +94,9 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy | Self::ShuttingDown | Self::Directory { .. } => ErrorKind::Unavailable,
+            Self::Busy | Self::TooManyCreations | Self::ShuttingDown | Self::Directory { .. } => {
+                ErrorKind::Unavailable
+            }
             // Every remaining error needs an operator, so a retry would not help.
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }

@@ -1,9 +1,11 @@
 //! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
+mod creation;
 mod describe;
 mod discovery;
 mod error;
 mod generator;
+mod identity;
 mod keys;
 mod missing;
 mod nodes;
@@ -29,8 +31,10 @@ use lamport_seq::{
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
 
+use self::creation::Creations;
 pub(crate) use self::error::{AllocError, ErrorKind};
 pub(crate) use self::generator::Generator;
+use self::identity::Identity;
 pub(crate) use self::keys::Meaning;
 use self::missing::NameCache;
 pub(crate) use self::missing::Naming;
@@ -78,6 +82,8 @@ pub(crate) struct Ids {
     /// The sequences that were read for that purpose, but had been dropped.
     dropped: Mutex<HashSet<SequenceName>>,
     names: NameCache,
+    creations: Creations,
+    pub(crate) identity: Identity,
     pub(crate) volumes: Volumes,
     pub(crate) unreachable_nodes: UnreachableNodes,
 }
@@ -108,6 +114,8 @@ impl Ids {
             unused: Mutex::default(),
             dropped: Mutex::default(),
             names: NameCache::default(),
+            creations: Creations::default(),
+            identity: Identity::default(),
             volumes: Volumes::default(),
             unreachable_nodes: UnreachableNodes::default(),
         }

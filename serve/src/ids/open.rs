@@ -50,7 +50,17 @@ impl Ids {
         };
 
         self.update_refused(name, result.as_ref().err());
-        result
+        self.identified(result).await
+    }
+
+    /// Reads the store's identity before the first ID of a sequence that was `opened`. A caller
+    /// also needs it to disregard another store's report of a missing sequence.
+    async fn identified<T>(&self, opened: Result<T, Error>) -> Result<T, Error> {
+        let is_missing = matches!(opened, Err(Error::NotFound { .. }));
+        if opened.is_ok() || (is_missing && self.identity.text().is_none()) {
+            self.identity.refresh(&self.catalog()).await?;
+        }
+        opened
     }
 
     /// Like [`ordinary`](Self::ordinary), for a per-key sequence.
@@ -76,7 +86,7 @@ impl Ids {
         if self.is_served(name) {
             self.update_refused(name, result.as_ref().err());
         }
-        result
+        self.identified(result).await
     }
 
     /// Passes the key catalog of a sequence to `call`. After a stop, repeats the call with a new

@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
@@ -17,6 +18,8 @@ use crate::memory::Charge;
 
 /// The read size, and the capacity that an idle connection keeps for each buffer.
 const CHUNK: usize = 16 * 1024;
+
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A bidirectional byte stream.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
@@ -234,6 +237,12 @@ impl Wire {
             }
         }
         Ok(())
+    }
+
+    /// Ends the output. A TLS client reports an error if a connection just disappears.
+    pub(crate) async fn close(&mut self) {
+        // The client may be gone already, or may not be reading.
+        let _ = timeout(CLOSE_TIMEOUT, self.stream.shutdown()).await;
     }
 
     /// Returns the stream for a TLS upgrade, or `None` if unconsumed input remains.

@@ -63,7 +63,7 @@ pub(crate) async fn open(
     let mut wire = Wire::new(stream, context.clone());
 
     loop {
-        let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
+        let Some(packet) = packet(&mut wire).await? else { break };
         let mut fields = Fields(&packet);
         // A packet starts with the code of a special request, or with the protocol version, whose
         // upper 16 bits are the major version.
@@ -72,7 +72,7 @@ pub(crate) async fn open(
                 let process = fields.array()?;
                 let secret = fields.array()?;
                 keys.cancel(u32::from_be_bytes(process), u32::from_be_bytes(secret));
-                return Ok(None);
+                break;
             }
             (TLS, Some(acceptor)) if !is_encrypted => {
                 wire = start_tls(wire, acceptor, context).await?;
@@ -93,10 +93,12 @@ pub(crate) async fn open(
                 let message = format!("unsupported protocol {major}.{minor}: server supports 3.0");
                 Reply(&mut wire.output).fatal(&PgError::new("0A000", message));
                 wire.flush().await?;
-                return Ok(None);
+                break;
             }
         }
     }
+    wire.close().await;
+    Ok(None)
 }
 
 /// Performs the handshake if the client begins with one, as with `sslnegotiation=direct`. Returns

@@ -68,7 +68,7 @@ impl Postgres {
         // The client receives this key at login, and presents it to cancel a running query.
         let key = self.keys.add();
         if let Err(error) = log_in(&mut wire, &startup, &self.shared, &key).await {
-            report_fatal(&mut wire, error).await?;
+            end(&mut wire, Err(error)).await?;
             return Ok(None);
         }
         context.set_authenticated();
@@ -85,16 +85,20 @@ impl Postgres {
     }
 }
 
-/// Sends a failure to the client as a fatal error, unless the connection itself has failed.
-async fn report_fatal(wire: &mut Wire, failure: RequestError) -> io::Result<()> {
-    match failure {
-        RequestError::Connection(error) => Err(error),
-        RequestError::PgError(error) => {
+/// Closes a connection. First sends any failure to the client as a fatal error, unless the
+/// connection itself has failed.
+async fn end(wire: &mut Wire, outcome: Result<(), RequestError>) -> io::Result<()> {
+    let ended = match outcome {
+        Ok(()) => Ok(()),
+        Err(RequestError::Connection(error)) => Err(error),
+        Err(RequestError::PgError(error)) => {
             wire.context.count_error(error.code);
             Reply(&mut wire.output).fatal(&error);
             wire.flush().await
         }
-    }
+    };
+    wire.close().await;
+    ended
 }
 
 impl Protocol for Postgres {
@@ -119,10 +123,7 @@ impl Protocol for Postgres {
                 let message = "terminating connection due to administrator command";
                 outcome = Err(PgError::new("57P01", message).into());
             }
-            match outcome {
-                Ok(()) => Ok(()),
-                Err(error) => report_fatal(&mut session.wire, error).await,
-            }
+            end(&mut session.wire, outcome).await
         })
     }
 
@@ -133,7 +134,7 @@ impl Protocol for Postgres {
             let Some((mut wire, _)) = opened else { return Ok(()) };
             context.count_rejection();
             let error = PgError::new("53300", "sorry, too many clients already");
-            report_fatal(&mut wire, error.into()).await
+            end(&mut wire, Err(error.into())).await
         })
     }
 }

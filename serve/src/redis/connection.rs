@@ -18,7 +18,7 @@ impl Connection {
     ///
     /// The session processes the buffered requests until it needs I/O, and returns the reason as a
     /// [`Pause`]. This loop performs that I/O, and then resumes the session.
-    pub(super) async fn serve(mut self) -> io::Result<()> {
+    pub(super) async fn serve(&mut self) -> io::Result<()> {
         // A client may send only a small amount of data before it has logged in.
         let mut login_bytes_left = MAX_LOGIN_BYTES;
         loop {

@@ -44,7 +44,10 @@ impl Protocol for Redis {
             let stream = self.shared.accept_tls(stream).await?;
             let id = self.clients.fetch_add(1, Ordering::Relaxed);
             let session = Session::new(self.shared.clone(), context.clone(), id);
-            Connection { wire: Wire::new(stream, context), session }.serve().await
+            let mut connection = Connection { wire: Wire::new(stream, context), session };
+            let served = connection.serve().await;
+            connection.wire.close().await;
+            served
         })
     }
 

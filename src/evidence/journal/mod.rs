@@ -12,6 +12,7 @@
 
 mod declaration;
 mod entry;
+mod identities;
 mod nodes;
 mod signs;
 mod skips;
@@ -26,6 +27,7 @@ use uuid::Uuid;
 
 pub(crate) use self::declaration::{Choice, Conversion, DeclarationEntry, Declarations};
 pub(crate) use self::entry::{Entry, Kind, name_of};
+pub use self::identities::Identities;
 pub(super) use self::nodes::StoredNodes;
 pub(super) use self::signs::Compared;
 pub(crate) use self::signs::Subject;

@@ -45,6 +45,7 @@ The same options can be set in the --config file:
   only = [\"orders\", \"invoices\"]
 
 With --json: {\"protocol\":..,\"address\":..} for each protocol, as soon as clients can connect.")]
+#[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
     /// Listen for Redis clients, for example on 127.0.0.1:7379; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
@@ -86,6 +87,9 @@ pub(crate) struct Args {
     /// Create this sequence with default settings if it does not exist (for development)
     #[arg(long, value_name = "NAME")]
     create: Vec<SequenceName>,
+    /// Let HTTP clients create missing sequences, as in a schema migration; taking an ID never does
+    #[arg(long)]
+    allow_create: bool,
     /// Maximum number of IDs per request [default: 10000]
     #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
     ids_per_call: Option<u64>,
@@ -191,6 +195,7 @@ impl Args {
             "only" => self.only.push(value.parse()?),
             "view" => self.view.push(view(value)?),
             "create" => self.create.push(value.parse()?),
+            "allow_create" => self.allow_create = boolean()?,
             "ids_per_call" => self.ids_per_call = Some(count(value)?),
             "connections" => self.connections = Some(count(value)?),
             "threads" => self.threads = Some(count(value)?),
@@ -252,6 +257,7 @@ impl Args {
         let mut config = ServerConfig::new(options)
             .install_recorder(true)
             .public_metrics(self.public_metrics || file.public_metrics)
+            .allow_create(self.allow_create || file.allow_create)
             .accept_findings(file.accepted_findings.clone())
             .no_tls(self.no_tls || file.no_tls);
 

@@ -1,5 +1,6 @@
 //! End-to-end tests of `lseq serve`.
 
+mod creation;
 #[cfg(feature = "migrate")]
 mod data_loss;
 mod deployment;
@@ -7,6 +8,7 @@ mod docs;
 mod follow;
 pub(crate) mod health;
 mod hints;
+mod identity;
 mod keys;
 mod large_cluster;
 mod lifecycle;
@@ -118,6 +120,11 @@ impl Served {
     /// Sends a POST request, and returns the status and body.
     pub(crate) fn post(&self, path: &str) -> (u16, String) {
         Client::connect(self.http).http(&format!("POST {path}"), "")
+    }
+
+    /// Sends a PUT request, and returns the status and body.
+    pub(crate) fn put(&self, path: &str) -> (u16, String) {
+        Client::connect(self.http).http(&format!("PUT {path}"), "")
     }
 
     /// Scrapes `/metrics` and returns the value of `lamport_seq_server_{name}`.

@@ -84,3 +84,29 @@ fn sighup_during_startup_does_not_kill_the_server() {
     drop(pipe);
     assert_eq!(Served::attach(child).client().request("AUTH secret"), "+OK");
 }
+
+#[test]
+fn password_follows_the_links_of_a_kubernetes_volume() {
+    use std::os::unix::fs::symlink;
+
+    let env = TestEnv::embedded();
+    let publish = |version: &str| {
+        std::fs::create_dir_all(env.path(&format!("volume/{version}"))).unwrap();
+        env.write(&format!("volume/{version}/lseq.toml"), "[serve]\npassword_file = 'password'");
+        env.write(&format!("volume/{version}/password"), version);
+        symlink(version, env.path("volume/next")).unwrap();
+        std::fs::rename(env.path("volume/next"), env.path("volume/data")).unwrap();
+    };
+    publish("old");
+    for file in ["lseq.toml", "password"] {
+        symlink(format!("data/{file}"), env.path(&format!("volume/{file}"))).unwrap();
+    }
+    let server = Served::start(&env, &["--config=volume/lseq.toml"]);
+    assert_eq!(server.client().request("AUTH old"), "+OK");
+
+    publish("new");
+    std::fs::remove_dir_all(env.path("volume/old")).unwrap();
+    server.signal(Signal::HUP);
+    wait_until("the new password works", || server.client().request("AUTH new") == "+OK");
+    assert_ne!(server.client().request("AUTH old"), "+OK");
+}

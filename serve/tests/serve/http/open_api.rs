@@ -73,12 +73,13 @@ fn check_value(description: &Value, schema: &Value, value: &Value) {
 
 #[tokio::test]
 async fn every_operation_matches_its_schema() {
-    let running = TestServer::start(Options::default()).await;
+    let running = TestServer::with_config(Options::default(), |it| it.allow_create(true)).await;
     let description = fetch(running.http, "GET /openapi.json", "").await.json();
     let paths = description["paths"].as_object().unwrap();
     assert!(paths.len() >= 8);
+    running.create("plain", Definition::builder()).await;
     for (path, operations) in paths {
-        let path = path.replace("{name}", "orders");
+        let path = path.replace("{name}", "plain");
         for (method, operation) in operations.as_object().unwrap() {
             let request = format!("{} {path}", method.to_uppercase());
             let response = fetch(running.http, &request, "").await;

@@ -145,3 +145,23 @@ async fn direct_tls_selects_the_postgresql_protocol() {
 
     offering("http/1.1").await.unwrap_err();
 }
+
+#[tokio::test]
+async fn tls_connections_end_with_a_notification() {
+    let running =
+        TestServer::start(Options { tls: Some(tls::files()), ..Options::default() }).await;
+    let cancel = vec![0, 0, 0, 16, 4, 210, 22, 46, 0, 0, 0, 1, 0, 0, 0, 1];
+    let terminate = [startup(), b"X\0\0\0\x04".to_vec()].concat();
+
+    for (server, request) in [
+        (running.postgres, cancel),
+        (running.postgres, terminate),
+        (running.redis, b"QUIT\r\n".to_vec()),
+        (running.http, b"GET /healthz HTTP/1.0\r\n\r\n".to_vec()),
+    ] {
+        let mut client = tls::connect(server).await;
+        client.write_all(&request).await.unwrap();
+        // Without the notification, this fails with an unexpected end of file.
+        client.read_to_end(&mut Vec::new()).await.unwrap();
+    }
+}

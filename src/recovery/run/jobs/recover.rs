@@ -5,9 +5,9 @@
 
 use tokio::time::Instant;
 
-use crate::catalog::Batch;
+use crate::catalog::{Batch, identity};
 use crate::error::Error;
-use crate::evidence::{Journal, Kind, Subject, refused};
+use crate::evidence::{Identities, Journal, Kind, Subject, refused};
 use crate::recovery::answers::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::answers::{Answers, Coverage};
 use crate::recovery::apply::{Ending, end_stop};
@@ -89,8 +89,10 @@ impl<I: Input> RecoveryRun<I> {
         // Stop the sequences that need the margin first, so that an interrupted run cannot leave
         // one in service without it. The same goes for keys, which can take a long time.
         if is_answered {
+            self.record_inputs().await?;
             self.facts.margins.open(&self.catalog, &self.decision).await?;
         }
+        self.note_replaced_store().await?;
         self.take_step(Step::Stop).await.inspect_err(|_| self.decision.sequences.clear())?;
         if self.decision.job == Job::Revive {
             self.revive().await?;
@@ -116,6 +118,25 @@ impl<I: Input> RecoveryRun<I> {
         let unproven = self.decision.sequences.iter().find(|it| it.part == Part::Shown);
         let unproven = unproven.and_then(|sequence| sequence.plan.as_ref().ok());
         unproven.map_or(Ok(()), |plan| Err(plan.blocked(Concern::MayBeRestored)))
+    }
+
+    /// Lets the callers of ID servers accept this store if it receives a sequence that it has no
+    /// record of. That comes from a store whose identity may be lost too.
+    async fn note_replaced_store(&self) -> Result<(), Error> {
+        let is_foreign = |plan: &Plan| {
+            let is_new = plan.continues_table();
+            plan.action == Action::Restore && plan.evidence.creation.is_none() && !is_new
+        };
+        if !self.decision.sequences.iter().any(|it| it.is_included() && it.is(is_foreign)) {
+            return Ok(());
+        }
+
+        let unknown = Identities { has_unknown: true, ..Identities::default() };
+        match identity::add(&self.catalog.for_recovery(), &unknown).await {
+            // The plans report a location that cannot be used.
+            Err(Error::Refused { .. }) => Ok(()),
+            added => added.map(drop),
+        }
     }
 
     /// Fails if no source names any sequence of an emptied store. If that returned to service, a
