@@ -27,11 +27,12 @@ pub fn describe_refused_keys(name: &SequenceName) -> String {
     )
 }
 
-/// Says how a cluster that can lose reservations becomes able to issue the numbers of keys.
+/// Says how to get numbers for each key on a cluster that can lose reservations.
 pub fn ways_to_allow_keys() -> String {
     format!(
-        "use a watermark store, or set `commitlog_sync: batch` on every node. To accept instead \
-         that a crash can repeat the numbers of keys, run {}",
+        "for invoice numbers, keep the counter in your own table, as docs/guides/per-key.md shows \
+         under \"Gapless invoices\". Otherwise use a watermark store, or set \
+         `commitlog_sync: batch` on every node. To accept instead that a crash can repeat the numbers of keys, run {}",
         Suggestion::AllowUnsafeKeys
     )
 }

@@ -8,6 +8,7 @@ from servers import PATIENT
 
 TESTS = Path(__file__).parent
 PAGE = (TESTS.parents[2] / "docs/guides/python.md").read_text()
+PER_KEY_PAGE = (TESTS.parents[2] / "docs/guides/per-key.md").read_text()
 URL = '"http://127.0.0.1:7080"'
 
 
@@ -19,7 +20,7 @@ def build_application(directory: Path, *urls: str, timeout: float = PATIENT) -> 
     """Copies `application`, and appends each example to the file that its first line names."""
     shutil.copytree(TESTS / "application", directory)
     names = set()
-    for block in blocks("python"):
+    for block in blocks("python") + blocks("python", PER_KEY_PAGE):
         name = block.partition("\n")[0].removeprefix("# ")
         names.add(name)
         code = block.replace(f"[{URL}]", f'{list(urls)}, "TIMEOUT": {timeout}')

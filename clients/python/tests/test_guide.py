@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from guide import PAGE, blocks, build_application
+from guide import PAGE, PER_KEY_PAGE, blocks, build_application
 from servers import Peer, Scripted, Store, batch, http, redis_server, sends, state
 
 RENAME = """
@@ -36,7 +36,7 @@ class Application:
         # A start other than 1 shows that the IDs come from the server, not from Redis or SQLite.
         for name in ("orders", "shop_order"):
             self.store.lseq("advance", name, "--above", "5000")
-        self.server = self.store.serve("--wait", "60s")
+        self.server = self.store.serve("--wait", "60s", "--allow-create")
         self.directory = directory / "application"
         self.examples = build_application(self.directory, self.server.url)
         self.redis_url = redis_url
@@ -86,7 +86,8 @@ def application(tmp_path: Path) -> Iterator[Application]:
 
 def test_every_example_has_a_test(application: Application) -> None:
     django = {"settings.py", "shop/models.py", "shop/invoices.py"}
-    assert application.examples == {"first_row.py", "cassandra_models.py", *django}
+    cassandra = {"cassandra_models.py", "cassandra_schema.py", "gapless.py"}
+    assert application.examples == {"first_row.py", *cassandra, *django}
 
 
 def test_first_row(application: Application) -> None:
@@ -189,3 +190,9 @@ def test_cqlengine(application: Application) -> None:
     rows = application.python("use_cqlengine.py", CASSANDRA=node)
     assert "[(5001, 'chair'), (5002, 'desk')]" in rows.splitlines()
     assert application.redis_keys() == [b"last"]
+
+
+def test_gapless_invoices(application: Application) -> None:
+    node = os.environ["LSEQ_TEST_CASSANDRA"].split(",")[0]
+    [table] = blocks("sql", PER_KEY_PAGE)
+    application.python("use_gapless.py", CASSANDRA=node, TABLE=table)

@@ -17,6 +17,7 @@ from ._deadline import Deadline, ServerWaits
 from ._errors import InvalidRequest
 from ._fork import process_flag
 from ._protocol import Key, State, spell
+from ._stores import UsedStore
 from ._transport import MAX_REQUESTS, HttpTransport, Transport
 
 # How many new connections to one URL should reach all servers behind a load balancer.
@@ -80,18 +81,53 @@ class Client:
         self._has_default_timeout = timeout is None
         self._timeout = _TIMEOUT_PER_SERVER * len(self._servers) if timeout is None else timeout
         self._max_age = max_age
+        self._store = UsedStore()
         # Every clone of a memory snapshot would issue the same buffered IDs.
         self._may_buffer = os.environ.get("AWS_LAMBDA_INITIALIZATION_TYPE") != "snap-start"
         self._last_session = self._new_session()
 
     def sequence(self, name: str, *, buffered: bool = False) -> Sequence:
-        """Returns a sequence without contacting a server. `lseq create` must have created it.
+        """Returns a sequence without contacting a server. Taking an ID never creates it.
 
         With `buffered`, `next_id` takes IDs from memory, and all such sequences of this client
         and name share one buffer. Strict and per-key sequences are never buffered, nor is any
         sequence under AWS Lambda SnapStart.
         """
         return Sequence(self, name, buffered and self._may_buffer)
+
+    def create_if_missing(
+        self,
+        name: str,
+        *,
+        start: int | None = None,
+        increment: int | None = None,
+        min_value: int | None = None,
+        max_value: int | None = None,
+        strict: bool = False,
+        per_key: bool = False,
+        ignore_table: bool = False,
+    ) -> None:
+        """Creates a sequence unless it exists. The options are those of `lseq create`.
+
+        Call this in a schema migration, after creating the table. The servers need
+        `--allow-create`. A creation waits for the cluster's disks, so it can exceed the client's
+        timeout by a minute.
+
+        Raises InvalidRequest if the sequence has another definition, or would repeat an ID in the
+        table of its name.
+        """
+        options = {
+            "start": start,
+            "increment": increment,
+            "min": min_value,
+            "max": max_value,
+            "strict": strict,
+            "per_key": per_key,
+            "ignore_table": ignore_table,
+        }
+        # Its own record of waits keeps this call from extending the deadlines of others.
+        deadline = Deadline(self._timeout, ServerWaits(), is_default=True)
+        self._session().transport.create(name, options, deadline)
 
     def close(self) -> None:
         """Closes the idle connections and burns the buffered IDs. A later call reconnects."""
@@ -110,7 +146,7 @@ class Client:
         raise TypeError("a Client cannot be copied or pickled; share it, or create another")
 
     def _new_transport(self) -> Transport:
-        return HttpTransport(self._servers, self._timeout)
+        return HttpTransport(self._servers, self._store, self._timeout)
 
     def _new_session(self) -> _Session:
         return _Session(self._new_transport(), self._timeout, is_default=self._has_default_timeout)
@@ -216,12 +252,14 @@ class Sequence:
 
     def _burn_through(self, last: int, state: State) -> None:
         """Burns the IDs up to the reserved ID `last` that the servers or this process hold."""
-        servers, timeout = self._client._servers, self._client._timeout
+        client = self._client
+        servers = client._servers
+        connect = partial(HttpTransport, servers, client._store, client._timeout)
         count = 1
         while count > 0:
             batches = []
             for probe in range(_PROBES * len(servers)):
-                with closing(HttpTransport(servers, timeout, probe % len(servers))) as transport:
+                with closing(connect(probe % len(servers))) as transport:
                     batches.append(transport.fetch(self._name, count, None, self._deadline()))
             left = max((last - each.ids[-1]) // state.increment for each in batches)
             count = min(ceil(left / _PROBES), *(each.max_count for each in batches))

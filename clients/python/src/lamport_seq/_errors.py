@@ -29,7 +29,7 @@ class NotFound(IdError):
 
 
 class InvalidRequest(IdError):
-    """The count is out of range, or the key is invalid, missing or unexpected."""
+    """The count or the key is invalid, or the sequence cannot be created as requested."""
 
 
 class Unauthorized(IdError):

@@ -2,9 +2,10 @@
 
 import json
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import date, datetime
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 from uuid import UUID
 
 from ._errors import (
@@ -30,7 +31,9 @@ _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _ERRORS: dict[int, type[IdError]] = {
     400: InvalidRequest,
     401: Unauthorized,
+    403: InvalidRequest,
     404: NotFound,
+    409: InvalidRequest,
     410: Exhausted,
     500: Stopped,
 }
@@ -81,6 +84,8 @@ class Response:
     body: bytes
     nonce: str | None
     is_waiting: bool = False
+    # The identities of the server's store, and of the stores that it has replaced.
+    stores: frozenset[str] = frozenset()
 
 
 def spell(key: Key) -> str:
@@ -106,6 +111,12 @@ def target(name: str, count: int | None, key: str | None) -> str:
     if len(text) > _MAX_TARGET:
         raise InvalidRequest("the sequence name or the key is too long")
     return text
+
+
+def creation_target(name: str, options: Mapping[str, int | None]) -> str:
+    """Returns the path and query of a request that creates a sequence with these options."""
+    given = {option: json.dumps(value) for option, value in options.items() if value is not None}
+    return f"{target(name, None, None)}?{urlencode(given)}"
 
 
 def nonce_header(nonce: str) -> str:
@@ -158,7 +169,9 @@ def parse_response(data: bytes) -> Response | None:
         return None
     content_type = headers.get("content-type", "").partition(";")[0]
     is_waiting = status[1] == "503" and "lseq-waiting-for" in headers
-    return Response(int(status[1]), content_type, body, headers.get("lseq-nonce"), is_waiting)
+    stores = frozenset(headers.get("lseq-store", "").replace(",", " ").split())
+    nonce = headers.get("lseq-nonce")
+    return Response(int(status[1]), content_type, body, nonce, is_waiting, stores)
 
 
 def parse_batch(response: Response, count: int) -> Batch:
@@ -201,6 +214,14 @@ def parse_state(response: Response, stored: int | None = None) -> State:
                     f"this server knows the sequence only up to {state.last_reserved}"
                 )
             return state
+    raise ValueError("the JSON lacks a required member")
+
+
+def parse_created(response: Response) -> None:
+    """Checks that a sequence now exists. Raises the same errors as `parse_batch`."""
+    match _parse_body(response):
+        case {"created": bool()}:
+            return
     raise ValueError("the JSON lacks a required member")
 
 

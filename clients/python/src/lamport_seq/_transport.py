@@ -3,7 +3,7 @@
 import ssl
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from secrets import randbelow
 from time import monotonic
@@ -12,7 +12,17 @@ from typing import Protocol
 from ._connection import Pool, Server
 from ._deadline import Deadline
 from ._errors import Unavailable, UntrustedCertificate
-from ._protocol import Batch, Response, State, parse_batch, parse_state, target
+from ._protocol import (
+    Batch,
+    Response,
+    State,
+    creation_target,
+    parse_batch,
+    parse_created,
+    parse_state,
+    target,
+)
+from ._stores import UsedStore
 
 # The most requests that one client has in progress. Further callers wait for their turn.
 MAX_REQUESTS = 64
@@ -34,6 +44,9 @@ class Transport(Protocol):
     def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
 
+    def create(self, name: str, options: Mapping[str, int | None], deadline: Deadline) -> None:
+        """Creates a sequence unless it exists."""
+
     def explain(self, name: str, reason: str) -> str:
         """Adds what a server has recently reported of this sequence to the reason for a timeout."""
 
@@ -44,7 +57,10 @@ class Transport(Protocol):
 class HttpTransport:
     """One process's connections to the servers. Safe to share between threads."""
 
-    def __init__(self, servers: list[Server], timeout: float, first: int | None = None) -> None:
+    def __init__(
+        self, servers: list[Server], store: UsedStore, timeout: float, first: int | None = None
+    ) -> None:
+        self._store = store
         self._pools = [Pool(server, is_only=len(servers) == 1) for server in servers]
         self._attempt_timeout = timeout / len(servers)
         self._preferred = randbelow(len(servers)) if first is None else first
@@ -60,6 +76,10 @@ class HttpTransport:
         """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
         parse = partial(parse_state, stored=stored)
         return self._call(name, "GET", target(name, None, key), parse, deadline)
+
+    def create(self, name: str, options: Mapping[str, int | None], deadline: Deadline) -> None:
+        """Creates a sequence unless it exists."""
+        self._call(name, "PUT", creation_target(name, options), parse_created, deadline)
 
     def explain(self, name: str, reason: str) -> str:
         """Adds what a server has recently reported of this sequence to the reason for a timeout."""
@@ -90,7 +110,9 @@ class HttpTransport:
             while monotonic() < deadline.end or (not is_explained and deadline.extend_if_held_up()):
                 pool = self._pools[index]
                 try:
-                    return parse(self._request(pool, method, path, deadline))
+                    response = self._request(pool, method, path, deadline)
+                    self._store.check(response.stores)
+                    return parse(response)
                 except ssl.SSLCertVerificationError as error:
                     failures[pool.server.url] = str(error)
                     untrusted.add(pool)
@@ -115,6 +137,8 @@ class HttpTransport:
                 f"cannot verify the server's certificate ({reasons}); check that it is valid for "
                 "the host in the URL, and pass the certificate of its issuer as `ca_file`"
             )
+        if method == "PUT":
+            raise Unavailable(f"cannot tell whether {name!r} was created ({reasons}); try again")
         if is_explained:
             raise Unavailable(f"cannot get an ID from {name!r} ({reasons}); {_RETRY}")
         raise unavailable(name, self.explain(name, reasons or "timed out"))

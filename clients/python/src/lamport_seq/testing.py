@@ -1,6 +1,7 @@
 """A client for an application's own tests, which needs no server."""
 
 from collections import Counter
+from collections.abc import Mapping
 from threading import Lock
 
 from ._client import Client
@@ -50,6 +51,10 @@ class _Counters:
 
     def read(self, name: str, key: str | None, stored: int | None, deadline: Deadline) -> State:
         raise IdError("a FakeClient stores no sequences; use it only in tests")
+
+    def create(self, name: str, options: Mapping[str, int | None], deadline: Deadline) -> None:
+        if self.error is not None:
+            raise self.error
 
     def explain(self, name: str, reason: str) -> str:
         return reason

@@ -81,7 +81,7 @@ class CassandraHintsIT {
     @Test
     void aLaggingSequenceIsMovedByAScanAndNotToASampledId() throws IOException {
         createTable("routes", "int", 123, 643);
-        store.run("create", "routes", "--start", "1");
+        store.run("create", "routes", "--ignore-table");
         String refusal = refusal(Route.class);
         assertThat(refusal).contains("[behind]", "643, which comes from a sample", "21 million");
         assertThat(refusal).doesNotContain("lseq advance");

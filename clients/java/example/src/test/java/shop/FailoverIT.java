@@ -47,8 +47,8 @@ class FailoverIT {
         String url = "cassandra://" + Databases.node() + "/" + Databases.KEYSPACE;
         store = new TestStore(directory, url);
         store.run("init");
-        store.run("create", "orders", "--start", "1");
-        store.run("create", "invoice", "--start", "1");
+        store.run("create", "orders", "--ignore-table");
+        store.run("create", "invoice", "--ignore-table");
         servers.addAll(List.of(store.serve(OPTIONS), store.serve(OPTIONS)));
     }
 

@@ -48,6 +48,12 @@ public final class FakeIdClient implements IdClient {
         return sequence(name);
     }
 
+    /** Creates nothing, because every sequence exists. */
+    @Override
+    public void createIfMissing(String name, SequenceOptions options) {
+        ping();
+    }
+
     /** Moves the sequence beyond the stored IDs instead of failing, so that fixtures are kept. */
     @Override
     public OptionalLong check(String name, long... storedIds) {

@@ -42,6 +42,31 @@ public interface IdClient extends AutoCloseable {
     Sequence bufferedSequence(String name);
 
     /**
+     * Creates a sequence with the default options, unless it exists.
+     *
+     * @param name the sequence's name
+     * @see #createIfMissing(String, SequenceOptions)
+     */
+    default void createIfMissing(String name) {
+        createIfMissing(name, new SequenceOptions());
+    }
+
+    /**
+     * Creates a sequence unless it exists. Call this in a schema migration, after creating the
+     * table. The servers need {@code --allow-create}. A creation waits for the cluster's disks, so
+     * it can exceed the client's timeout by a minute.
+     *
+     * @param name the sequence's name
+     * @param options its definition
+     * @throws IdException.InvalidRequest if the sequence has another definition, or would repeat an
+     *     ID in the table of its name
+     */
+    default void createIfMissing(String name, SequenceOptions options) {
+        throw new IdException("this client does not create sequences; if it wraps another, forward"
+                + " `createIfMissing` to that one");
+    }
+
+    /**
      * Checks that a sequence can supply a table's keys, without issuing an ID. Read the table
      * first, because other clients may be adding rows.
      *

@@ -66,6 +66,11 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
     }
 
     @Override
+    public void createIfMissing(String name, SequenceOptions options) {
+        servers.create(Objects.requireNonNull(name, "name"), options);
+    }
+
+    @Override
     public OptionalLong check(String name, long... storedIds) {
         return OptionalLong.of(servers.check(name, storedIds, servers.deadline()));
     }

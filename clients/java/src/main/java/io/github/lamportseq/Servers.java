@@ -53,6 +53,7 @@ final class Servers {
 
     private final Settings settings;
     private final ServerWaits waits = new ServerWaits();
+    private final UsedStore store = new UsedStore();
     private final List<Pool> pools;
     private final String commonHeaders;
     private final Duration share;
@@ -102,6 +103,14 @@ final class Servers {
         String path = "/v1/sequences/" + encode(name);
         return call(name, "GET", path, "described `" + name + "`", deadline,
                 response -> Definition.parse(response.body()));
+    }
+
+    /** Creates a sequence unless it exists, which may outlast even the user's own timeout. */
+    void create(String name, SequenceOptions options) {
+        String path = "/v1/sequences/" + encode(name) + "?" + options.query();
+        call(name, "PUT", path, "confirmed the creation of `" + name + "`",
+                Deadline.extensible(settings.timeout(), waits),
+                response -> Json.member(Json.parse(response.body()), "created", Boolean.class));
     }
 
     void ping(Deadline deadline) {
@@ -211,6 +220,7 @@ final class Servers {
         String headers = commonHeaders + "Lseq-Nonce: " + nonce + "\r\n";
         Response response = pool.send(method, path, headers, deadline, patience);
         checkNonce(response, nonce);
+        store.check(response.header("lseq-store"));
         int status = response.status();
         if (status == 200) {
             return response;
@@ -223,7 +233,7 @@ final class Servers {
             String message =
                     detail + (problem.get("hint") instanceof String hint ? "; " + hint : "");
             throw switch (status) {
-                case 400, 403 -> new IdException.InvalidRequest(message);
+                case 400, 403, 409 -> new IdException.InvalidRequest(message);
                 case 401 -> new IdException.Unauthorized(detail + "; check the password");
                 case 404 -> new IdException.NotFound(message);
                 case 410 -> new IdException.Exhausted(message);

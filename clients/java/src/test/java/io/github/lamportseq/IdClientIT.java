@@ -70,6 +70,38 @@ class IdClientIT {
     }
 
     @Test
+    void onlyAServerThatAllowsItCreatesASequence() throws IOException {
+        assertThrows(IdException.InvalidRequest.class, () -> ids.createIfMissing("made?"));
+        IdClient creator = patient(store.serve("--allow-create").url()).build();
+        var options = new SequenceOptions().start(-10).increment(-2).min(-99).max(-5).strict();
+        creator.createIfMissing("made?", options);
+        creator.createIfMissing("made?", options);
+        assertEquals(new Definition(-10, -2, -99, -5, true), ids.definition("made?").orElseThrow());
+        assertThrows(IdException.InvalidRequest.class, () -> creator.createIfMissing("made?"));
+
+        creator.createIfMissing("made with keys", new SequenceOptions().perKey().ignoreTable());
+        assertEquals(1, creator.sequence("made with keys").nextId("acme"));
+    }
+
+    @Test
+    void aServerOfAnotherStoreIsPassedOver(@TempDir Path elsewhere) throws IOException {
+        store.run("create", "mixed", "--start", "5001");
+        try (TestStore other = TestStore.sqlite(elsewhere)) {
+            other.run("create", "mixed");
+            TestServer first = store.serve();
+            TestServer absent = store.serve();
+            absent.close();
+            Sequence mixed = patient(first.url(), absent.url()).build().sequence("mixed");
+            assertEquals(5001, mixed.nextId());
+
+            first.close();
+            other.serveOn(first.port());
+            store.serveOn(absent.port());
+            assertTrue(mixed.nextId() > 5001);
+        }
+    }
+
+    @Test
     void aDescendingSequenceIsBufferedToItsLastId() throws IOException {
         store.run("create", "down", "--increment=-3", "--min=-298");
         Sequence down = ids.bufferedSequence("down");
