@@ -87,7 +87,9 @@ fn forgotten_config(default: &Settings) -> Option<String> {
     let mut config = Config::default();
     let finding = match config.load(Some(path)).and_then(|()| config.get("store")) {
         Ok(None) => return None,
-        Ok(Some(_)) if config.agrees_with("store", &default.url) => return None,
+        Ok(Some(_)) if matches!(config.agrees_with("store", &default.url), Ok(true)) => {
+            return None;
+        }
         Ok(Some(_)) => "names a store",
         Err(_) => "is unreadable or invalid, and may name a store",
     };
@@ -105,8 +107,10 @@ pub(crate) fn unnamed_config(config: &Config) -> Option<Config> {
 
     let selected = config.get("store").ok()??;
     let mut usual = Config::default();
+    usual.given_timeout = config.given_timeout;
     usual.load(Some(path)).ok()?;
-    usual.agrees_with("store", &selected).then_some(usual)
+    // A cluster that cannot be asked now may still come up in time for the command.
+    usual.agrees_with("store", &selected).unwrap_or(true).then_some(usual)
 }
 
 /// Returns whether the file is known not to exist. Any other problem with its path is left to the

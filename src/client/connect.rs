@@ -134,7 +134,7 @@ impl Connect {
     async fn cassandra(self) -> Result<StoreHandle, Error> {
         use crate::store::cql::{CqlOptions, CqlStore};
 
-        let timeout = self.timeout.clamp(Duration::from_millis(100), Duration::from_secs(300));
+        let timeout = cluster_timeout(self.timeout);
         let mut options = CqlOptions::from_url(&self.url)?.connect_timeout(timeout);
         options.password = self.password;
         options.password_file = self.password_file;
@@ -167,6 +167,12 @@ impl fmt::Debug for Connect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connect").field("timeout", &self.timeout).finish_non_exhaustive()
     }
+}
+
+/// Returns the nearest connect timeout that the driver accepts.
+#[cfg(feature = "cassandra")]
+pub(super) fn cluster_timeout(timeout: Duration) -> Duration {
+    timeout.clamp(Duration::from_millis(100), Duration::from_secs(300))
 }
 
 fn is_scheme(text: &str) -> bool {

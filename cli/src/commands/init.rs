@@ -41,9 +41,10 @@ const CREATE_TABLE: &str = "CREATE TABLE IF NOT EXISTS ";
 
 /// Set up a store, or repair it from its watermark store
 ///
-/// Creates the keyspace and tables, or the SQLite file. A cluster that has no protection gets
-/// `independent` if a watermark store is set, and otherwise `skip-ahead`. If the store or its
-/// watermark store has lost writes, restores them from the other, and reports that.
+/// Creates the keyspace and tables, or the SQLite file. A new file, or a cluster that has no
+/// protection, gets `independent` if a watermark store is set. Otherwise a cluster gets
+/// `skip-ahead`. If the store or its watermark store has lost writes, restores them from the other,
+/// and reports that.
 ///
 /// Converts a store that release 0.2.0 or earlier has protected with `skip-ahead`. Clients of those
 /// releases can then no longer reserve IDs, so first read docs/guides/upgrading.md.
@@ -128,7 +129,8 @@ impl Args {
         // The store is initialized without its watermark store, which may not be ready yet.
         let mut settings = context.store_settings(IfMissing::create_if(!self.dry_run))?;
         settings.watermarks = Watermarks::scope_only(context.config()?)?;
-        let request = self.protection.resolve(context.config()?)?;
+        let mut request = self.protection.resolve(context.config()?)?;
+        request.is_for_new_file = settings.file().is_some_and(|file| !Path::new(file).exists());
 
         // Inspect the SQL database first, so that an unsuitable one is refused before any change.
         #[cfg(feature = "sql")]

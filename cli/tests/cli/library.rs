@@ -99,7 +99,8 @@ fn a_client_refuses_settings_that_may_mean_another_store() {
 
     env.write("lseq.toml", "store = 'sqlite:./ids.db'");
     assert_eq!(program(&env).trim(), "1");
-    assert_contains!(program(&env.with("LSEQ_CONFG", "real.toml")), "did you mean LSEQ_CONFIG?");
+    let misspelled = env.without("LSEQ_CONFIG").with("LSEQ_CONFG", "real.toml");
+    assert_contains!(program(&misspelled), "did you mean LSEQ_CONFIG?");
 }
 
 #[test]

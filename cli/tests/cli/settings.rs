@@ -277,7 +277,10 @@ fn real_time_the_timeout_has_a_variable() {
 
 #[test]
 fn init_prepares_an_independent_file_and_rejects_a_misspelled_url() {
-    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:marks.db");
+    let new = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:marks.db");
+    assert_contains!(new.run(&["init"]), "every client must claim its IDs");
+
+    let env = TestEnv::with_sequence(&["old"]).with("LSEQ_WATERMARK_STORE", "sqlite:marks.db");
     assert_contains!(env.run(&["init"]), "created marks.db, which holds no evidence yet");
     env.ok(&["alloc", "orders", "--create"]);
     env.fails(2, "watermark store", &["init", "--watermark-store", "postgress://shop@db/ids"]);

@@ -1,6 +1,8 @@
 //! A forgotten or overridden configuration must not lead to another store unnoticed.
 
 use test_support::assert_contains;
+use test_support::mock_cql::Cluster;
+use tokio::runtime::Runtime;
 
 use crate::env::{TestEnv, exists, words};
 
@@ -118,7 +120,7 @@ fn a_variable_cannot_replace_the_store_of_a_configuration() {
 fn a_variable_can_add_contact_points_but_not_change_the_cluster_or_the_keyspace() {
     for (url, is_same) in [
         ("cassandra://127.0.0.1:2,127.0.0.1:1/ids?dc=east", true),
-        ("cassandra://127.0.0.1:2/ids", false),
+        ("cassandra://localhost:1/ids", true),
         ("cassandra://127.0.0.1:1/trial", false),
         ("cassandra://127.0.0.1:1/ids?prefix=trial_", false),
     ] {
@@ -127,6 +129,54 @@ fn a_variable_can_add_contact_points_but_not_change_the_cluster_or_the_keyspace(
         let shown = env.run(&words("list --config lseq.toml --timeout 100ms"));
         assert_eq!(shown.contains("name different databases"), !is_same, "{url}: {shown}");
     }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn the_peers_of_a_node_are_its_cluster_but_a_copy_is_not() {
+    let runtime = Runtime::new().unwrap();
+    let [cluster, copy] = [(); 2].map(|()| runtime.block_on(Cluster::with_tables().start()));
+    let url = cluster.url();
+
+    for (other, is_same) in [(cluster.url_of_peer(), true), (copy.url(), false)] {
+        let env = TestEnv::bare().with("LSEQ_STORE", &url);
+        env.write("lseq.toml", &format!("store = '{other}'\n[columns]\norders = 'no.such.id'"));
+        let shown = env.run(&words("list --config lseq.toml"));
+        assert_eq!(shown.contains("name different databases"), !is_same, "{shown}");
+        let shown = env.run(&words("create orders"));
+        assert_eq!(shown.contains("no.such.id in [columns]"), is_same, "{shown}");
+    }
+    assert!(copy.requests("").is_empty());
+}
+
+#[test]
+fn a_similar_variable_is_no_error_beside_the_setting_itself() {
+    let env = TestEnv::embedded().with("LSEQ_STAGE", "production").with("LSEQ_STORE2", "sqlite:b");
+    assert_eq!(env.ok(&words("alloc orders --create")), "1\n");
+    let env = env.without("LSEQ_STORE");
+    assert_eq!(env.ok(&words("alloc orders --store sqlite:ids.db")), "2\n");
+    env.fails(2, "did you mean LSEQ_STORE?", &words("alloc orders"));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_changed_link_to_the_configuration_starts_no_new_store() {
+    let env = TestEnv::bare();
+    for release in ["old", "new"] {
+        std::fs::create_dir(env.path(release)).unwrap();
+        env.write(&format!("{release}/lseq.toml"), "store = 'sqlite:ids.db'");
+    }
+    env.ok(&words("create orders --config old/lseq.toml"));
+
+    for (link, suffix, config) in [("link.toml", "/lseq.toml", ""), ("current", "", "/lseq.toml")] {
+        let alloc = format!("alloc orders --create --config {link}{config}");
+        std::os::unix::fs::symlink(format!("old{suffix}"), env.path(link)).unwrap();
+        env.ok(&words(&alloc));
+        std::fs::remove_file(env.path(link)).unwrap();
+        std::os::unix::fs::symlink(format!("new{suffix}"), env.path(link)).unwrap();
+        env.fails(2, "write an absolute path", &words(&alloc));
+    }
+    assert!(!exists(&env.path("new/ids.db")));
 }
 
 #[test]

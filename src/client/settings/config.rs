@@ -6,17 +6,19 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use toml::de::{DeTable, DeValue};
 
 use super::paths::{self, Directory};
+use super::same_database::is_same_database;
 use super::variables::{
     password_variable, path_variable, read_file, read_password, reject_misspellings, variable,
 };
 use crate::error::{Error, invalid_setting};
 use crate::protocol::handle::IdColumns;
-use crate::runtime::TIMEOUT;
+use crate::runtime::{TIMEOUT, lock};
 use crate::text;
 
 /// The keys of the configuration file. The variable of each is `LSEQ_` and the key in uppercase.
@@ -61,6 +63,8 @@ pub struct Config {
     pub default_columns: IdColumns,
     in_file: BTreeMap<&'static str, String>,
     directory: Directory,
+    /// Whether a URL in the file and another one lead to the same database.
+    compared: Arc<Mutex<BTreeMap<(String, String), bool>>>,
 }
 
 /// A password, if there is one.
@@ -76,14 +80,19 @@ impl Config {
     /// Checks the names of the variables, and reads the configuration file at `path`, or else the
     /// one that `LSEQ_CONFIG` names, if any.
     pub fn load(&mut self, path: Option<&Path>) -> Result<(), Error> {
+        match path {
+            Some(path) => self.read(path.to_owned())?,
+            None => path_variable("LSEQ_CONFIG")?.map_or(Ok(()), |path| self.read(path))?,
+        }
+
+        // A variable cannot override a flag, or a database in the file.
+        let in_file = DATABASES.into_iter().filter(|key| self.in_file.contains_key(key));
+        let fixed = self.given.keys().copied().chain(in_file).chain(path.map(|_| "config"));
+        let fixed: Vec<_> = fixed.map(variable_of).collect();
+
         let known: Vec<_> =
             KEYS.iter().chain(&OTHER_VARIABLES).map(|key| variable_of(key)).collect();
-        reject_misspellings(&known)?;
-
-        match path {
-            Some(path) => self.read(path.to_owned()),
-            None => path_variable("LSEQ_CONFIG")?.map_or(Ok(()), |path| self.read(path)),
-        }
+        reject_misspellings(&known, |name| fixed.iter().any(|fixed| fixed == name))
     }
 
     fn read(&mut self, path: PathBuf) -> Result<(), Error> {
@@ -118,7 +127,7 @@ impl Config {
 
         if let Some((file, _)) = &self.file
             && DATABASES.contains(&key)
-            && !self.agrees_with(key, &value)
+            && !self.agrees_with(key, &value)?
         {
             // Quote neither value, because a URL may contain a password.
             let file = file.display();
@@ -134,9 +143,24 @@ impl Config {
     }
 
     /// Returns whether the configuration file lacks `key`, or names the database at `url` there.
-    pub fn agrees_with(&self, key: &str, url: &str) -> bool {
-        let in_file = self.in_file.get(key).map(|in_file| self.directory.resolve_url(in_file));
-        in_file.is_none_or(|in_file| is_same_database(&in_file, url))
+    /// Fails if only a cluster can tell, and it cannot be reached.
+    pub fn agrees_with(&self, key: &str, url: &str) -> Result<bool, Error> {
+        let Some(in_file) = self.in_file.get(key) else { return Ok(true) };
+        let pair = (self.directory.resolve_url(in_file), url.to_owned());
+        if let Some(is_same) = lock(&self.compared).get(&pair) {
+            return Ok(*is_same);
+        }
+
+        // A password must reach only the cluster that it was set together with.
+        let password_key = if key == "store" { "password" } else { "watermark_password" };
+        let is_in_file = self.password_outside_file(password_key)?.is_none()
+            && self.password_in_file(password_key)?.is_some();
+        let (asked, other) = if is_in_file { (&pair.0, &pair.1) } else { (&pair.1, &pair.0) };
+
+        let timeout = self.timeout()?.unwrap_or(TIMEOUT);
+        let is_same = is_same_database(asked, other, || self.password(password_key), timeout)?;
+        lock(&self.compared).insert(pair, is_same);
+        Ok(is_same)
     }
 
     /// Returns a value of the configuration file, with its paths resolved.
@@ -156,13 +180,16 @@ impl Config {
 
         if let Some((written, resolved)) = file(written).zip(file(&value)) {
             paths::reject_ambiguous(key, written, resolved)?;
+            if key != "source" {
+                self.directory.check_link(key, written, resolved)?;
+            }
         }
         Ok(Some(value))
     }
 
-    /// Resolves a path that is written in the configuration file.
+    /// Resolves the path of a password, a certificate or a log in the configuration file.
     pub fn path_in_file(&self, path: &str) -> String {
-        self.directory.resolve(path)
+        self.directory.resolve_credential(path)
     }
 
     /// Returns the timeout for one operation, if one is set.
@@ -177,55 +204,42 @@ impl Config {
 
     /// Returns the password under `key`, or else the contents of the file under `{key}_file`.
     pub fn password(&self, key: &str) -> Result<Password, Error> {
-        if let Some(text) = self.given.get(key) {
-            return Ok(Password { text: Some(text.clone()), file: None });
-        }
-
-        let mut password = self.find_password(key)?;
+        let found = match self.password_outside_file(key)? {
+            Some(password) => Some(password),
+            None => self.password_in_file(key)?,
+        };
+        let mut password = found.unwrap_or_default();
         if let Some(file) = &password.file {
             password.text = Some(read_password(file, self.timeout()?.unwrap_or(TIMEOUT))?);
         }
         Ok(password)
     }
 
-    /// Looks for a password or the path of its file in the environment, and then in the
-    /// configuration file.
-    fn find_password(&self, key: &str) -> Result<Password, Error> {
-        let name = variable_of(key);
-        let file_key = format!("{key}_file");
+    /// Looks for a password or the path of its file in flags or code, and in the environment.
+    fn password_outside_file(&self, key: &str) -> Result<Option<Password>, Error> {
+        if let Some(text) = self.given.get(key) {
+            return Ok(Some(Password { text: Some(text.clone()), file: None }));
+        }
 
+        let name = variable_of(key);
         let text = password_variable(&name)?;
-        let file = path_variable(&variable_of(&file_key))?;
+        let file = path_variable(&format!("{name}_FILE"))?;
         if text.is_some() && file.is_some() {
             let message = format!("both {name} and {name}_FILE are set");
             return Err(invalid_setting(message, Some("unset one of them")));
         }
-        if text.is_some() || file.is_some() {
-            return Ok(Password { text, file });
-        }
-
-        let file = self
-            .in_file
-            .get(&*file_key)
-            .map(|file| text::path(&self.path_in_file(file)))
-            .transpose();
-        let file = file.map_err(|why| invalid_setting(format!("`{file_key}` {why}"), None))?;
-        Ok(Password { text: self.in_file.get(key).cloned(), file })
-    }
-}
-
-/// Returns whether two URLs certainly lead to the same database.
-fn is_same_database(url: &str, other: &str) -> bool {
-    if let Some((file, other)) = paths::file_of(url).zip(paths::file_of(other)) {
-        return paths::is_same(file, other);
+        Ok((text.is_some() || file.is_some()).then_some(Password { text, file }))
     }
 
-    #[cfg(feature = "cassandra")]
-    if let [Ok(one), Ok(other)] = [url, other].map(crate::store::cql::CqlOptions::from_url) {
-        let is_same_cluster = one.hosts.iter().any(|host| other.hosts.contains(host));
-        return is_same_cluster && one.keyspace == other.keyspace && one.prefix == other.prefix;
+    fn password_in_file(&self, key: &str) -> Result<Option<Password>, Error> {
+        let file_key = format!("{key}_file");
+        let file = self.in_file.get(&*file_key).map(|file| text::path(&self.path_in_file(file)));
+        let file =
+            file.transpose().map_err(|why| invalid_setting(format!("`{file_key}` {why}"), None))?;
+
+        let text = self.in_file.get(key).cloned();
+        Ok((text.is_some() || file.is_some()).then_some(Password { text, file }))
     }
-    text::value(url).unwrap_or(url) == text::value(other).unwrap_or(other)
 }
 
 pub(super) fn variable_of(key: &str) -> String {

@@ -6,6 +6,7 @@
 mod columns;
 mod config;
 mod paths;
+mod same_database;
 mod variables;
 mod watermarks;
 

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::{env, fs, io};
 
 use crate::error::{Error, invalid_setting};
 use crate::text;
@@ -25,47 +25,92 @@ const FILE_PARAMETERS: [&str; 11] = [
     "ssl-key",
 ];
 
-/// The directory of a configuration file, or `None` if its paths start at the working directory.
+/// The directories of a configuration file. Each is empty or ends in a slash.
 #[derive(Clone, Default)]
-pub(super) struct Directory(Option<String>);
+pub(super) struct Directory {
+    /// That of the file itself, so that all its names lead to the same store. It is empty if paths
+    /// start at the working directory.
+    real: String,
+    /// The one in the file's name, if that name includes a symbolic link.
+    linked: Option<String>,
+}
 
 impl Directory {
-    /// Returns the directory of `file`. Follows symbolic links, so that all names of the file lead
-    /// to the same store. A pipe or standard input has no directory.
+    /// Returns the directories of `file`. A pipe or standard input has none.
     pub(super) fn of(file: &Path) -> Result<Self, Error> {
         if file.starts_with("/dev/fd") || file == Path::new("/dev/stdin") || !file.is_file() {
-            return Ok(Self(None));
+            return Ok(Self::default());
         }
 
         let invalid = |why: &str| {
             let message = format!("cannot use the directory of {}: {why}", file.display());
             invalid_setting(message, Some("move the configuration file"))
         };
-        let mut directory = fs::canonicalize(file).map_err(|error| invalid(&error.to_string()))?;
-        directory.pop();
-        if env::current_dir().is_ok_and(|working| working == directory) {
-            return Ok(Self(None));
-        }
+        let parent_of = |path: io::Result<PathBuf>| {
+            let mut directory = path.map_err(|error| invalid(&error.to_string()))?;
+            directory.pop();
+            if env::current_dir().is_ok_and(|working| working == directory) {
+                return Ok(String::new());
+            }
+            let directory = directory.to_str().ok_or_else(|| invalid("its path is not UTF-8"))?;
+            Ok::<_, Error>(format!("{}/", directory.trim_end_matches('/')))
+        };
 
-        let directory = directory.to_str().ok_or_else(|| invalid("its path is not UTF-8"))?;
-        Ok(Self(Some(format!("{}/", directory.trim_end_matches('/')))))
+        let has_link = file.ancestors().any(Path::is_symlink);
+        let linked = has_link.then(|| parent_of(std::path::absolute(file))).transpose()?;
+        Ok(Self { real: parent_of(fs::canonicalize(file))?, linked })
     }
 
-    /// Resolves a path. Leaves an invalid one to its parser, which can explain the problem.
+    /// Resolves the path of a store or of watermarks.
     pub(super) fn resolve(&self, path: &str) -> String {
-        match (&self.0, text::value(path)) {
-            (Some(directory), Ok(trimmed)) if Path::new(trimmed).is_relative() => {
-                // As elsewhere, an existing file is used under its exact name.
-                let exact = format!("{directory}{path}");
-                if Path::new(&exact).exists() { exact } else { format!("{directory}{trimmed}") }
-            }
-            _ => path.to_owned(),
-        }
+        join(&self.real, path)
+    }
+
+    /// Resolves the path of a file that is replaced from time to time, such as a password.
+    pub(super) fn resolve_credential(&self, path: &str) -> String {
+        join(self.of_credential(path), path)
+    }
+
+    /// Prefers the way through the link, because an update may delete the directory behind it. That
+    /// is how Kubernetes updates a volume.
+    fn of_credential(&self, path: &str) -> &str {
+        let real = self.resolve(path);
+        let has_file = |directory: &&str| {
+            let linked = join(directory, path);
+            Path::new(&linked).exists() && (!Path::new(&real).exists() || is_same(&linked, &real))
+        };
+        self.linked.as_deref().filter(has_file).unwrap_or(&self.real)
+    }
+
+    /// Fails if the `written` path of a store or of watermarks may have led to another file before a
+    /// link was changed. A new file would start the sequences again.
+    pub(super) fn check_link(&self, key: &str, written: &str, resolved: &str) -> Result<(), Error> {
+        let is_relative = text::value(written).is_ok_and(|path| Path::new(path).is_relative());
+        let Some(linked) = self.linked.as_ref().filter(|_| is_relative) else { return Ok(()) };
+
+        let beside_link = join(linked, written);
+        let problem = if !Path::new(resolved).exists() {
+            "which does not exist".to_owned()
+        } else if Path::new(&beside_link).exists() && !is_same(&beside_link, resolved) {
+            format!("but {beside_link} exists too")
+        } else {
+            return Ok(());
+        };
+
+        let message = format!(
+            "the name of the configuration file includes a symbolic link, and `{key}` in that file \
+             now means {resolved}, {problem}"
+        );
+        let hint = "nothing was changed; write an absolute path, which stays the same when the \
+                    link changes";
+        Err(invalid_setting(message, Some(hint)))
     }
 
     /// Resolves the file that `url` names, or the files in its parameters.
     pub(super) fn resolve_url(&self, url: &str) -> String {
-        let Some(directory) = &self.0 else { return url.to_owned() };
+        if self.real.is_empty() && self.linked.is_none() {
+            return url.to_owned();
+        }
         if let Some((scheme, file)) = split_file(url) {
             return format!("{scheme}:{}", self.resolve(file));
         }
@@ -76,11 +121,24 @@ impl Directory {
 
         let resolve = |parameter: &str| match parameter.split_once('=') {
             Some((name, file)) if is_relative_file(name, file) => {
-                format!("{name}={}{file}", percent_encoded(directory))
+                format!("{name}={}{file}", percent_encoded(self.of_credential(file)))
             }
             _ => parameter.to_owned(),
         };
         format!("{address}?{}", query.split('&').map(resolve).collect::<Vec<_>>().join("&"))
+    }
+}
+
+/// Appends a relative `path` to a `directory`. Leaves an invalid one to its parser, which can explain
+/// the problem.
+fn join(directory: &str, path: &str) -> String {
+    match text::value(path) {
+        Ok(trimmed) if !directory.is_empty() && Path::new(trimmed).is_relative() => {
+            // As elsewhere, an existing file is used under its exact name.
+            let exact = format!("{directory}{path}");
+            if Path::new(&exact).exists() { exact } else { format!("{directory}{trimmed}") }
+        }
+        _ => path.to_owned(),
     }
 }
 
@@ -150,7 +208,7 @@ mod tests {
 
     #[test]
     fn only_relative_paths_are_resolved() {
-        let directory = Directory(Some("/etc/a&b/".to_owned()));
+        let directory = Directory { real: "/etc/a&b/".to_owned(), linked: None };
         for (url, expected) in [
             ("sqlite:ids.db", "sqlite:/etc/a&b/ids.db"),
             (" 'SQLite: ../ids.db' ", "sqlite:/etc/a&b/../ids.db"),

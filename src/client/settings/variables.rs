@@ -14,16 +14,20 @@ const MAX_FILE_SIZE: u64 = 64 * 1024;
 /// prefix are no mistake, because Kubernetes and Spring applications set some.
 const MAX_EDITS: usize = 2;
 
-/// Fails if a variable is set whose name is almost one of `known`. Without its setting, a default
-/// could take the place of the store that the user meant.
-pub(super) fn reject_misspellings(known: &[String]) -> Result<(), Error> {
+/// Fails if a variable is set whose name is almost one of `known`, unless that setting `is_given`
+/// anyway. Without it, a default could take the place of the store that the user meant.
+pub(super) fn reject_misspellings(
+    known: &[String],
+    is_given: impl Fn(&str) -> bool,
+) -> Result<(), Error> {
     let chars = |name: &str| name.chars().collect::<Vec<_>>();
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
 
     for given in names.filter(|name| name.starts_with("LSEQ") && !known.contains(name)) {
         let within =
             |edits| known.iter().find(|name| text::is_within(&chars(&given), &chars(name), edits));
-        if let Some(meant) = (1..=MAX_EDITS).find_map(within) {
+        let is_missing = |meant: &&String| env::var_os(meant).is_none() && !is_given(meant);
+        if let Some(meant) = (1..=MAX_EDITS).find_map(within).filter(is_missing) {
             let message = format!("the variable {given} is unknown; did you mean {meant}?");
             let hint = format!("nothing was changed; correct its name, or run `unset {given}`");
             return Err(invalid_setting(message, Some(&hint)));

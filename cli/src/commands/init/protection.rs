@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lamport_seq::__private::admin::{self, Former, Reconciled};
+use lamport_seq::__private::recovery::holds_evidence;
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::{StoreHandleExt as _, text};
 use lamport_seq::recovery::Declaration;
@@ -64,6 +65,8 @@ pub(super) struct Request {
     /// Whether the store is to need no watermark store any more.
     pub(super) is_removal: bool,
     pub(super) is_replacement: bool,
+    /// Whether the store is a SQLite file that the command creates.
+    pub(super) is_for_new_file: bool,
     /// The watermark store that is removed or replaced, unless it is lost.
     former: Option<Independent>,
 }
@@ -79,6 +82,7 @@ impl Request {
         let kept = recorded.filter(|kept| !self.is_removal || *kept != Declaration::Independent);
         match self.wanted.or(kept) {
             Some(protection) => protection,
+            None if self.is_for_new_file && self.can_claim() => Declaration::Independent,
             None if store.file().is_some() => Declaration::Off,
             None => self.of_new_cluster(),
         }
@@ -86,8 +90,11 @@ impl Request {
 
     /// Returns the protection that this request gives to a cluster that has none.
     pub(super) fn of_new_cluster(&self) -> Declaration {
-        let can_claim = self.independent.as_ref().is_some_and(Independent::can_claim);
-        self.wanted.unwrap_or(Declaration::default_for_cluster(can_claim))
+        self.wanted.unwrap_or(Declaration::default_for_cluster(self.can_claim()))
+    }
+
+    fn can_claim(&self) -> bool {
+        self.independent.as_ref().is_some_and(Independent::can_claim)
     }
 
     fn gives_up_former(&self) -> bool {
@@ -131,7 +138,14 @@ impl ProtectionArgs {
         let former = self.former(config, is_removal)?;
         let wanted = self.wanted(independent.as_ref())?;
         let is_replacement = self.replace_watermark_store.is_some();
-        Ok(Request { wanted, independent, is_removal, is_replacement, former })
+        Ok(Request {
+            wanted,
+            independent,
+            is_removal,
+            is_replacement,
+            is_for_new_file: false,
+            former,
+        })
     }
 
     /// Returns the watermark store that is removed or replaced, unless it is lost.
@@ -208,14 +222,14 @@ pub(super) fn apply(
     request: &Request,
 ) -> anyhow::Result<Reconciled> {
     let printer = context.printer;
-    let wanted = request.wanted;
+    let mut wanted = request.wanted;
     let gives_up_former = request.gives_up_former();
 
     let mut has_work = wanted.is_some() || gives_up_former || settings.file().is_none();
     let mut created = None;
     // `request.connect` never creates a SQLite watermark store, because an empty file would hide
     // the loss of evidence. Create it here, unless the operator has chosen another protection.
-    if let Some(Independent::Store(file)) = &request.independent
+    if let Some(independent @ Independent::Store(file)) = &request.independent
         && let Some(path) = file.file()
         && wanted.is_none_or(|wanted| wanted == Declaration::Independent)
     {
@@ -225,7 +239,16 @@ pub(super) fn apply(
         // Even without a requested change, this file may already be the declared watermark store,
         // which `change_protection` then reconciles. The exception is the file of the store itself,
         // which `request.connect` would refuse as a watermark store.
-        has_work |= file.store.location() != store.store.location();
+        let is_other_file = file.store.location() != store.store.location();
+        has_work |= is_other_file;
+
+        // A file of which the watermark store has evidence is not new, but lost.
+        if is_other_file && request.is_for_new_file {
+            let candidate = store.wait(independent.connect(&store.store, store.timeout()))?;
+            if !store.wait(holds_evidence(&store.client().catalog(), candidate))? {
+                wanted = Some(Declaration::Independent);
+            }
+        }
     }
     if !has_work {
         return Ok(Reconciled::default());

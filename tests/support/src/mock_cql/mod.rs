@@ -67,6 +67,7 @@ pub struct Cluster<const N: usize = 3> {
 pub struct Running {
     /// The address of the first node.
     pub contact_point: SocketAddr,
+    last_node: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
     /// The text of each PREPARE request that any node has received.
     preparations: Arc<Mutex<Vec<String>>>,
@@ -177,6 +178,7 @@ impl<const N: usize> Cluster<N> {
         }
         Running {
             contact_point: addresses[0],
+            last_node: addresses[N - 1],
             requests,
             preparations,
             _servers: servers,
@@ -200,6 +202,11 @@ impl Running {
     /// Returns the store URL, without a user.
     pub fn url(&self) -> String {
         format!("cassandra://{}/shop", self.contact_point)
+    }
+
+    /// Returns a URL of the same store that names the last node instead of the first.
+    pub fn url_of_peer(&self) -> String {
+        format!("cassandra://{}/shop", self.last_node)
     }
 
     /// Connects as the user `app`.
