@@ -274,8 +274,13 @@ impl Protocol {
             return Err(error);
         }
 
+        // One quorum is enough only if it needs all of the other replicas.
+        let is_quorum_enough = holders.len() - 1 == holders.len() / 2 + 1;
         for partition in [Partition::Creation, Partition::Row] {
-            let hearing = Hearing::new(partition, &holders, &silent).or_quorum_without(&silent);
+            let mut hearing = Hearing::new(partition, &holders, &silent);
+            if is_quorum_enough {
+                hearing = hearing.or_quorum_without(&silent);
+            }
             let replies = hearing.send(replicas, name, deadline).await?;
             if replies.iter().any(|reply| *reply != Reply::Absent) {
                 return Ok(false);

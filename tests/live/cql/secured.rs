@@ -4,6 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::store::Level::Quorum;
+use lamport_seq::__private::store::{ClusterBackend as _, Nodes, Partition, ReplicaRead, Reply};
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
 use lamport_seq::{Client, Definition, Error, StoreHandle};
@@ -120,6 +122,27 @@ async fn secured_the_grants_suffice_for_a_client() {
     let found = client.read(&orders, deadline()).await.unwrap().unwrap();
     assert_eq!(found.timestamp, at(9, 1));
     assert!(!client.list(None, 10, deadline()).await.unwrap().is_empty());
+}
+
+#[tokio::test]
+#[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
+async fn secured_s42_only_a_role_with_the_grant_proves_that_a_read_has_left_out_a_node() {
+    let admin = CqlStore::connect(superuser()).await.unwrap();
+    init(&admin, Some(1), false).await;
+
+    for (role, omitted, expected) in
+        [("with_counts", "", Some(Reply::Absent)), ("without_counts", "internode_inbound", None)]
+    {
+        grant(&admin, role, omitted).await;
+        let store = CqlStore::connect(encrypted().user(role).password("change me")).await.unwrap();
+        let nodes = store.nodes(&Nodes::default(), deadline()).unwrap().await;
+
+        let coordinator = nodes.all.keys().next().copied();
+        let read = ReplicaRead { partition: Partition::Row, level: Quorum, coordinator };
+        let (replicas, name) = (store.replicas().unwrap(), name("unknown"));
+        let reply = replicas.read_without(uuid::Uuid::max(), &name, read, deadline()).await;
+        assert_eq!(reply.unwrap(), expected, "{role}");
+    }
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 mod ceilings;
 mod connection;
 mod datacenters;
+mod frozen_node;
 mod metadata;
 mod preparation;
 mod replicas;

@@ -6,6 +6,7 @@ pub(super) mod datacenters;
 pub(super) mod first_attempt;
 pub(super) mod host;
 pub(super) mod options;
+mod peers;
 mod probe;
 pub(super) mod reason;
 mod reload;
@@ -46,6 +47,9 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A node that freezes after its probe stalls the driver. Only new probes can leave it out.
+const SECOND_ATTEMPT_DELAY: Duration = Duration::from_secs(3);
+
 /// Connects to every datacenter.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     open(options, WaitFor::All).await
@@ -65,7 +69,18 @@ async fn open(options: &CqlOptions, wait_for: WaitFor) -> Result<Session, Error>
     let transport = Transport::new(options)?;
     let builder = auth::configure(builder(options), options).await?;
 
-    let connecting = Box::pin(connect(builder, options, transport, wait_for));
+    let attempt = || Box::pin(connect(builder.clone(), options, transport.clone(), wait_for));
+    let second_attempt = async {
+        tokio::time::sleep(SECOND_ATTEMPT_DELAY).await;
+        attempt().await
+    };
+    // The first attempt may only be slow, so it continues, and its failure is the one to report.
+    let connecting = async {
+        tokio::select! {
+            first = attempt() => first,
+            Ok(session) = second_attempt => Ok(session),
+        }
+    };
     let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
         Ok(Ok(session)) => return Ok(session),

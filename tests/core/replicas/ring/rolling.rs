@@ -1,5 +1,6 @@
 //! A running client makes the pass for a node while that is down (S38).
 
+use lamport_seq::__private::store::Ceiling;
 use lamport_seq::__private::{WaitingFor, admin};
 
 use super::suspects::{CRASHED, HOLDER, LAGGING};
@@ -90,6 +91,26 @@ async fn s38_a_missed_write_survives_power_losses_of_its_holders_in_turn() {
     large.lose_power(&[HOLDER]);
     sleep(MINUTE).await;
     assert_eq!(large.alloc(&text).await.unwrap(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s38_a_pass_gives_the_lagging_replica_the_ceiling_and_the_watermarks() {
+    let (large, text, _server) = Large::watched().await;
+    large.cluster.state().slowest = Some(LAGGING);
+    large.take(&text, 5_000_000).await.unwrap();
+
+    // Listing the sequences repairs only their rows.
+    let copies_on = |node| {
+        let Tables { ceilings, mut watermarks, .. } = large.cluster.snapshot(node);
+        watermarks.retain(|(scope, _), _| !scope.starts_with("journal/"));
+        (Vec::from_iter(ceilings.values().map(Ceiling::position)), watermarks)
+    };
+    let written = copies_on(HOLDER);
+    assert_ne!(copies_on(LAGGING).0, written.0);
+
+    large.lose_power(&[CRASHED]);
+    sleep(15 * SECOND).await;
+    assert_eq!(copies_on(LAGGING), written);
 }
 
 #[tokio::test(start_paused = true)]
