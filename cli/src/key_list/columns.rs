@@ -94,7 +94,7 @@ impl Columns {
         }
 
         let columns = Self { keys, value, has_header };
-        columns.check_header(first, args)?;
+        columns.check_header(first, rest, args)?;
         Ok(columns)
     }
 
@@ -102,7 +102,12 @@ impl Columns {
     ///
     /// A first row without a number is taken for a header, which would silently omit its key. It is
     /// therefore accepted only if the options name its headings, or if they are familiar.
-    fn check_header(&self, first: &Row<'_>, args: &KeyListArgs) -> Result<(), Problem> {
+    fn check_header(
+        &self,
+        first: &Row<'_>,
+        rest: &[Row<'_>],
+        args: &KeyListArgs,
+    ) -> Result<(), Problem> {
         let is_named_by_options = headings(args).next().is_some();
         if !self.has_header || is_named_by_options {
             return Ok(());
@@ -129,12 +134,10 @@ impl Columns {
             return Err(first.problem(cause).into());
         }
 
-        let hint = format!(
-            "if this line is a header and `{}` holds the IDs, pass `{}`; the options can also \
-             name other columns",
-            excerpt(value),
-            options(first, &self.keys, self.value, self.has_header)
-        );
+        let named_keys = if args.key_column.is_empty() { &[][..] } else { &self.keys };
+        let named_value = args.value_column.is_some().then_some(self.value);
+        let advice = advice(&choices(first, rest, named_keys, named_value));
+        let hint = format!("if this line is a header, {advice}");
         Err(Problem::new(first.line, cause, hint))
     }
 }
@@ -241,19 +244,21 @@ pub(super) fn ambiguous(
     keys: &[usize],
     value: Option<usize>,
 ) -> Problem {
-    let choices = choices(first, rest, keys, value);
-
-    let advice = if (1..=MAX_CHOICES).contains(&choices.len()) {
-        format!("name the columns: {}", choices.join(", or "))
-    } else {
-        "name the columns with --key-column and --value-column".to_owned()
-    };
+    let advice = advice(&choices(first, rest, keys, value));
     let hint = format!(
         "{advice}. Several key columns are joined with colons. Name only those that your clients \
          send, because any other key starts again"
     );
     let cause = format!("cannot tell which of {} hold the key and its last ID", list(first));
     Problem::new(first.line, cause, hint)
+}
+
+fn advice(choices: &[String]) -> String {
+    if (1..=MAX_CHOICES).contains(&choices.len()) {
+        format!("name the columns: {}", choices.join(", or "))
+    } else {
+        "name the columns with --key-column and --value-column".to_owned()
+    }
 }
 
 /// Describes each way to choose the columns that the options have not named.

@@ -205,6 +205,8 @@ fn hints_offer_the_columns_that_the_entries_support() {
     assert_eq!(choices(cosid)[..2], ["name = last_max_id", "name = last_fetch_time"]);
     assert_eq!(choices("t,region,max\na,eu,41\nb,eu,7"), ["t = max", "t,region = max"]);
     assert_eq!(choices("t,region,max\na,eu,41\na,us,7"), ["t,region = max"]);
+    let unfamiliar = "latest_invoice,store\n41,7";
+    assert_eq!(choices(unfamiliar), ["store = latest_invoice", "latest_invoice = store"]);
     // The wrong choice would only leave a gap.
     assert_eq!(parse("key,max,count\na,41,40"), Ok(vec![("a".into(), 41)]));
 }

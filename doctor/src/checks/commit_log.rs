@@ -23,6 +23,9 @@ use crate::format::{format_duration, join_names, join_sequences, verb};
 
 pub(super) const COMMITLOG_PERIODIC: &str = "commitlog-periodic";
 
+/// The first release of each series of ScyllaDB that syncs Paxos promises on tablets.
+const SYNCED_PROMISES: &str = "2026.1.16, 2026.2.11, 2026.3.5 or 2026.4.0";
+
 /// Reports nodes that sync their commit log only periodically, and so acknowledge writes that a
 /// crash can still lose.
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
@@ -56,10 +59,11 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
 
         let found = if cluster.keyspace.has_tablets() {
             let problem = format!(
-                "on tablets, {names} {acknowledge} Paxos promises up to {period} before they are \
-                 on disk; every commit is synced, so a crash loses no reservation"
+                "unless ScyllaDB is at least {SYNCED_PROMISES}, {names} {acknowledge} Paxos promises \
+                 on tablets up to {period} before they are on disk; every commit is synced, so a \
+                 crash loses no reservation"
             );
-            let fix = fix.after("as a precaution, sync the promises too:");
+            let fix = fix.after("on an earlier release, upgrade, or sync the promises too:");
             Draft::new(problem, fix).advice()
         } else {
             let cause =
