@@ -49,6 +49,7 @@ impl ColumnType {
 
     /// Returns `definition` with an end that the type can hold, or `None` if its first IDs do not
     /// fit.
+    #[cfg_attr(not(any(feature = "cassandra", test)), expect(dead_code, reason = "no tables"))]
     pub(crate) fn limit(self, definition: Definition) -> Option<Definition> {
         let ids = self.ids();
         let (min, max) = (definition.min_value(), definition.max_value());
