@@ -200,7 +200,8 @@ impl Suggestion<'_> {
                 format!("recover --continue {id}{}", words(arguments))
             }
             Self::StartRecoveryOver { lost, arguments } => {
-                let (lost, arguments) = (number(lost.map(i64::from)), words(arguments));
+                let lost = number(lost.map(i64::from));
+                let arguments = words(arguments);
                 format!("recover --start-over --incomplete --lost-recoveries {lost}{arguments}")
             }
 

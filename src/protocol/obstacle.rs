@@ -32,7 +32,8 @@ pub fn ways_to_allow_keys() -> String {
     format!(
         "for invoice numbers, keep the counter in your own table, as docs/guides/per-key.md shows \
          under \"Gapless invoices\". Otherwise use a watermark store, or set \
-         `commitlog_sync: batch` on every node. To accept instead that a crash can repeat the numbers of keys, run {}",
+         `commitlog_sync: batch` on every node. To accept instead that a crash can repeat the \
+         numbers of keys, run {}",
         Suggestion::AllowUnsafeKeys
     )
 }

@@ -47,7 +47,8 @@ pub(super) async fn create(ids: &Arc<Ids>, name: &str, query: &str) -> Result<Re
 }
 
 fn to_http(error: AllocError) -> HttpError {
-    let (detail, hint) = (error.with_causes(), error.hint());
+    let detail = error.with_causes();
+    let hint = error.hint();
     let (problem, names_options) = match &error {
         AllocError::Ids(Error::InvalidName(_) | Error::InvalidOption(_)) => {
             (HttpError::bad_request(detail), false)

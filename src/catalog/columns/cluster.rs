@@ -36,9 +36,9 @@ impl<'a> Comparison<'a> {
         let definition = self.limit(&columns)?;
         let is_repeated = |id| fits(id, &definition) && definition.is_beyond(id, new.value);
 
+        let may_be_foreign = is_guessed && new.if_denied == IfDenied::Ignore;
         let mut used = Vec::new();
         for guess @ Guess { column, .. } in &columns {
-            let may_be_foreign = is_guessed && new.if_denied == IfDenied::Ignore;
             match find_id(session, column, &is_repeated, catalog.timeout).await {
                 Ok(found) => used.extend(found.map(|id| (guess, id))),
                 Err(error) if may_be_foreign && is_select_denied(&error) => {}

@@ -30,7 +30,8 @@ impl Journal<'_> {
     /// only another one has, because that may outlast it.
     pub(crate) async fn add_identities(self, new: &Identities) -> Result<Identities, StoreError> {
         let Self { locations, deadline, .. } = self;
-        let (store, name) = (locations.identity(deadline).await?, &Kind::Identity.name());
+        let store = locations.identity(deadline).await?;
+        let name = &Kind::Identity.name();
 
         let known = new.known.iter().map(|id| member(*id, 0));
         let unknown = new.has_unknown.then(|| member(UNKNOWN, Entry::time_after(None)));

@@ -102,7 +102,8 @@ mod tests {
     #[test]
     fn stored_form_has_a_bit_for_each_kind() {
         for (kind, bit) in InputKind::ALL.into_iter().zip([1, 2, 4, 8, 16]) {
-            let (kinds, tag) = (InputKinds::from([kind]), Uuid::from_u128(bit));
+            let kinds = InputKinds::from([kind]);
+            let tag = Uuid::from_u128(bit);
             assert_eq!((InputKind::encode(&kinds), InputKind::decode(tag)), (tag, kinds));
         }
     }

@@ -139,7 +139,8 @@ async fn secured_s42_only_a_role_with_the_grant_proves_that_a_read_has_left_out_
 
         let coordinator = nodes.all.keys().next().copied();
         let read = ReplicaRead { partition: Partition::Row, level: Quorum, coordinator };
-        let (replicas, name) = (store.replicas().unwrap(), name("unknown"));
+        let replicas = store.replicas().unwrap();
+        let name = name("unknown");
         let reply = replicas.read_without(uuid::Uuid::max(), &name, read, deadline()).await;
         assert_eq!(reply.unwrap(), expected, "{role}");
     }

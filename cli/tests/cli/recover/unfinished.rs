@@ -126,7 +126,8 @@ fn later_run_needs_the_backup_of_an_earlier_one() {
 #[test]
 fn later_run_needs_the_margin_and_the_last_id_of_an_earlier_one() {
     let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_DIR", "off");
-    let (margin, above) = ("--margin 5000000000", "--above 9000000000000000000");
+    let margin = "--margin 5000000000";
+    let above = "--above 9000000000000000000";
     let run = "recover orders --incomplete --execute";
     env.fails(1, "pass --yes", &words(&format!("{run} {margin} {above}")));
 

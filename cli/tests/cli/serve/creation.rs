@@ -92,7 +92,8 @@ fn a_table_that_the_server_may_not_read_needs_a_start() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_twenty_callers_create_a_sequence_beside_its_table() {
     let live = Live::ready();
-    let (keyspace, name) = (live.keyspace(), live.env.name().to_lowercase());
+    let keyspace = live.keyspace();
+    let name = live.env.name().to_lowercase();
     let table = format!("\"{keyspace}\".new_{name}");
     plain(&[
         format!("CREATE TABLE {table} (id int PRIMARY KEY)"),

@@ -28,7 +28,8 @@ fn store() -> TestEnv {
 
 #[test]
 fn another_store_has_another_identity_even_after_a_recovery() {
-    let (env, other) = (store(), store());
+    let env = store();
+    let other = store();
     let first = identities(&env, &[]);
     assert_eq!(first.len(), 1);
 
