@@ -75,6 +75,17 @@ pub(super) const MYSQL_LOGIN: &str = "SHOW SESSION STATUS LIKE 'Ssl_cipher'; \
     SELECT host FROM information_schema.processlist WHERE id = CONNECTION_ID(); \
     SHOW CREATE USER CURRENT_USER()";
 
+/// The text of the row that shows that a claim was stored.
+pub(super) const STORED: &str = "stored";
+
+/// The statement of one claim. Claims are ordered by the rows that they lock.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ClaimWrite {
+    /// The scope, the name and the lineage.
+    row: (String, SequenceName, String),
+    upsert: String,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Postgres,
@@ -142,45 +153,50 @@ impl Dialect {
         }
     }
 
-    /// Commits a claim and then runs its reads. The result has the server's state, the row `stored`
-    /// if the claim was stored, and the watermarks, each with the [label](Self::label) of its read.
-    pub(super) fn claim(self, claim: &Claim<'_>, expects_rows: bool, timeout: Duration) -> String {
-        let upsert = self.upsert(
-            claim.scope,
-            claim.name.as_str(),
-            &claim.watermark,
-            claim.from,
-            expects_rows,
-        );
-        let write = match self {
-            Self::Postgres => format!("{upsert} RETURNING NULL, 'stored'"),
-            Self::MySql => format!("{upsert}; SELECT NULL, IF(LAST_INSERT_ID(), 'stored', '')"),
-        };
-        let write = self.checked(&write, timeout);
-        if claim.reads.is_empty() {
-            return write;
+    /// Returns the statement of a claim.
+    pub(super) fn claim(self, claim: &Claim<'_>, expects_rows: bool) -> ClaimWrite {
+        let Claim { scope, name, watermark, from, .. } = claim;
+        ClaimWrite {
+            row: ((*scope).to_owned(), (*name).clone(), watermark.lineage()),
+            upsert: self.upsert(scope, name.as_str(), watermark, *from, expects_rows),
         }
-
-        // The reads must begin after other clients can see the claim, so they need a transaction
-        // of their own.
-        let reads = self.select_each(claim.reads.iter().map(|(scope, name)| (&**scope, *name)));
-        format!("{write}; {}", self.transaction(&reads, timeout))
     }
 
-    /// Selects the watermarks of each scope and name, with the [label](Self::label) of its index.
-    pub(super) fn select_each<'a>(
+    /// Commits `claims`, and then runs `reads`. The result has the server's state, a row [`STORED`]
+    /// for each claim that was stored, and the watermarks. Each of these rows has the
+    /// [label](Self::label) of its claim or read.
+    pub(super) fn claim_and_read<'a>(
         self,
-        reads: impl Iterator<Item = (&'a str, &'a SequenceName)>,
+        claims: impl Iterator<Item = (usize, &'a ClaimWrite)>,
+        reads: impl Iterator<Item = (usize, &'a str, &'a SequenceName)>,
+        timeout: Duration,
     ) -> String {
-        let selects = reads.enumerate().map(|(index, (scope, name))| {
-            self.select(&self.bytes(Self::label(index)), scope, '=', name.as_str())
+        let writes = claims.map(|(label, ClaimWrite { upsert, .. })| {
+            let label = self.bytes(Self::label(label));
+            match self {
+                Self::Postgres => format!("{upsert} RETURNING {label}, '{STORED}'"),
+                Self::MySql => {
+                    format!("{upsert}; SELECT {label}, IF(LAST_INSERT_ID(), '{STORED}', '')")
+                }
+            }
         });
-        selects.collect::<Vec<_>>().join(" UNION ALL ")
+        let selects = reads.map(|(label, scope, name)| {
+            self.select(&self.bytes(Self::label(label)), scope, '=', name.as_str())
+        });
+        let writes = writes.collect::<Vec<_>>().join("; ");
+        let selects = selects.collect::<Vec<_>>().join(" UNION ALL ");
+
+        if writes.is_empty() || selects.is_empty() {
+            return self.checked(&(writes + &selects), timeout);
+        }
+        // The reads must begin after other clients can see the claims, so they need a transaction
+        // of their own.
+        format!("{}; {}", self.checked(&writes, timeout), self.transaction(&selects, timeout))
     }
 
-    /// Returns the first column of the rows that answer the read at `index` in a request.
-    pub(super) fn label(index: usize) -> [u8; size_of::<usize>()] {
-        index.to_be_bytes()
+    /// Returns the first column of the rows that answer the claim or read `number` of a request.
+    pub(super) fn label(number: usize) -> [u8; size_of::<usize>()] {
+        number.to_be_bytes()
     }
 
     /// Selects `label` and each watermark of `scope` whose name compares to `name` with `operator`.

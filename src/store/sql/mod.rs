@@ -3,13 +3,13 @@
 //! A [`Client`](crate::Client) needs only the URL. Use [`SqlWatermarks`] to configure a
 //! [`StoreHandle`](crate::StoreHandle) yourself.
 
+mod batch;
 mod connection;
 mod dialect;
 mod failure;
 pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
-mod reads;
 pub(crate) mod relay;
 pub(crate) mod schemas;
 pub(crate) mod server_url;
@@ -23,10 +23,10 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::time::Instant;
 
+use self::batch::{Answer, Batcher, Operation};
 use self::connection::Row;
 use self::dialect::{BATCH, Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
-use self::reads::Reads;
 use self::schemas::SqlWatermarksExt as _;
 use self::server_url::ServerUrl;
 use crate::store::watermark::{Claim, Claimed, Claims};
@@ -40,7 +40,7 @@ use crate::values::SequenceName;
 /// fails every read and raise.
 ///
 /// It opens up to eight connections, which run on the library's background thread, and closes all
-/// but one after a few idle seconds. Concurrent reads share one request. While it is in use, it
+/// but one after a few idle seconds. Concurrent reads share one request, and so do claims. While it is in use, it
 /// also connects every few seconds to see whether the URL now leads to another server.
 ///
 /// # Examples
@@ -60,7 +60,9 @@ use crate::values::SequenceName;
 pub struct SqlWatermarks {
     dialect: Dialect,
     pool: Pool,
-    reads: Reads,
+    reads: Batcher,
+    /// A separate queue, so that reads do not wait for commits.
+    claims: Batcher,
     /// Whether the table is known to have had rows.
     expects_rows: AtomicBool,
 }
@@ -95,7 +97,8 @@ impl SqlWatermarks {
         Ok(Self {
             dialect: url.dialect,
             pool: Pool::new(url),
-            reads: Reads::default(),
+            reads: Batcher::default(),
+            claims: Batcher::default(),
             expects_rows: AtomicBool::new(false),
         })
     }
@@ -178,35 +181,42 @@ impl SqlWatermarks {
     /// Runs a statement, and returns the state of the server and the statement's rows.
     async fn request(&self, sql: &str, deadline: Instant) -> Result<Response, StoreError> {
         let timeout = deadline.saturating_duration_since(Instant::now());
-        self.send(&self.dialect.checked(sql, timeout), deadline).await
-    }
+        let response = self.pool.run(&self.dialect.checked(sql, timeout), deadline).await?;
 
-    /// Sends SQL whose first row holds the state of the server.
-    async fn send(&self, sql: &str, deadline: Instant) -> Result<Response, StoreError> {
-        Ok(self.split_state(self.pool.run(sql, deadline).await?))
-    }
-
-    /// Separates the state of the server from the other rows of a response.
-    fn split_state(&self, rows: Vec<Row>) -> Response {
-        let mut rows = rows.into_iter();
+        let mut rows = response.into_iter();
         let state = rows.next().map_or_default(|row| row.text);
-        if failure::is_replica(&state) {
-            // After a failover, a new connection may reach the new primary.
-            self.pool.reconnect();
-        }
-        Response { state, rows: rows.collect() }
+        self.leave_replica(&state);
+        Ok(Response { state, rows: rows.collect() })
     }
 
     /// Runs a statement, and fails unless its result can be trusted.
     async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
-        self.trusted_rows(self.request(sql, deadline).await?)
+        let Response { state, rows } = self.request(sql, deadline).await?;
+        self.expects_rows.fetch_or(!rows.is_empty(), Relaxed);
+        failure::check_state(&state)?;
+        Ok(rows)
     }
 
-    /// Returns the rows of a response if they can be trusted.
-    fn trusted_rows(&self, response: Response) -> Result<Vec<Row>, StoreError> {
-        self.expects_rows.fetch_or(!response.rows.is_empty(), Relaxed);
-        failure::check_state(&response.state)?;
-        Ok(response.rows)
+    /// Like [`run`](Self::run), for an operation that shares its request with others.
+    async fn run_shared(
+        &self,
+        operation: Operation,
+        deadline: Instant,
+    ) -> Result<Answer, StoreError> {
+        let batcher = if operation.claim.is_some() { &self.claims } else { &self.reads };
+        let answer = batcher.run(&self.pool, operation, deadline).await?;
+        self.leave_replica(&answer.state);
+        self.expects_rows.fetch_or(answer.found.iter().any(|rows| !rows.is_empty()), Relaxed);
+        failure::check_state(&answer.state)?;
+        Ok(answer)
+    }
+
+    /// Reconnects if `state` is that of a replica. After a failover, a new connection may reach
+    /// the new primary.
+    fn leave_replica(&self, state: &str) {
+        if failure::is_replica(state) {
+            self.pool.reconnect();
+        }
     }
 }
 
@@ -230,9 +240,9 @@ impl WatermarkStore for SqlWatermarks {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
-            let response = self.reads.read(&self.pool, scope, name, deadline).await?;
-            let rows = self.trusted_rows(self.split_state(response))?;
-            rows.iter().map(|row| row.text.parse()).collect()
+            let read = Operation { claim: None, reads: vec![(scope.to_owned(), name.clone())] };
+            let answer = self.run_shared(read, deadline).await?;
+            answer.found.iter().flatten().map(|text| text.parse()).collect()
         })
     }
 
@@ -332,24 +342,15 @@ impl WatermarkStore for SqlWatermarks {
 impl Claims for SqlWatermarks {
     fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
         Box::pin(async move {
-            let timeout = deadline.saturating_duration_since(Instant::now());
-            let sql = self.dialect.claim(claim, self.expects_rows.load(Relaxed), timeout);
-            let Response { state, rows } = self.send(&sql, deadline).await?;
-            failure::check_state(&state)?;
+            let reads = claim.reads.iter().map(|(scope, name)| (scope.clone(), (*name).clone()));
+            let write = self.dialect.claim(claim, self.expects_rows.load(Relaxed));
+            let operation = Operation { claim: Some(write), reads: reads.collect() };
+            let answer = self.run_shared(operation, deadline).await?;
 
             // If the pool repeats a claim that was stored, the repetition stores nothing. The
             // caller then does not use the range, which is safe.
-            let is_stored =
-                rows.first().is_some_and(|row| row.label.is_empty() && row.text == "stored");
-            if !is_stored {
-                return Ok(None);
-            }
-
-            let mut results = Vec::new();
-            for index in 0..claim.reads.len() {
-                results.push(watermarks_of_read(&rows, index)?);
-            }
-            Ok(Some(results))
+            let parse = |texts: &Vec<String>| texts.iter().map(|text| text.parse()).collect();
+            answer.is_stored.then(|| answer.found.iter().map(parse).collect()).transpose()
         })
     }
 }
@@ -361,12 +362,6 @@ impl fmt::Debug for SqlWatermarks {
             .field("location", &self.pool.url.location)
             .finish_non_exhaustive()
     }
-}
-
-/// Parses the rows that answer the read at `index` in a claim.
-fn watermarks_of_read(rows: &[Row], index: usize) -> Result<Vec<DurableWatermark>, StoreError> {
-    let label = Dialect::label(index);
-    rows.iter().filter(|row| row.label == label).map(|row| row.text.parse()).collect()
 }
 
 fn named_watermark(row: &Row) -> Result<(SequenceName, DurableWatermark), StoreError> {

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use tokio::time::Instant;
 
 use super::dialect::POSTGRES_OTHER_SCHEMAS;
-use super::{Pool, Reads, SqlWatermarks};
+use super::{Batcher, Pool, SqlWatermarks};
 use crate::store::{StoreError, refused};
 use crate::text;
 
@@ -72,7 +72,8 @@ impl SqlWatermarksExt for SqlWatermarks {
         Self {
             dialect: self.dialect,
             pool,
-            reads: Reads::default(),
+            reads: Batcher::default(),
+            claims: Batcher::default(),
             expects_rows: AtomicBool::new(false),
         }
     }

@@ -15,9 +15,10 @@ mod urls;
 use std::fs;
 use std::time::Duration;
 
+use futures::future::join_all;
 use lamport_seq::SequenceName;
 use lamport_seq::store::sql::SqlWatermarks;
-use lamport_seq::store::{Claim, StoreErrorKind, WatermarkStore as _};
+use lamport_seq::store::{Claim, DurableWatermark, StoreErrorKind, WatermarkStore as _};
 use test_support::assert_contains;
 use test_support::watermarks::{assert_forward_only, assert_keeps_keys, watermark};
 use tokio::net::{TcpListener, TcpStream};
@@ -147,11 +148,16 @@ fn after(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
 }
 
-async fn assert_claims(store: &SqlWatermarks) {
-    let (claims, name) = (store.claims().unwrap(), &SequenceName::new("claimed").unwrap());
-    let claim = async |scope: &str, from, watermark, reads: &[&str]| {
+/// The claims of one client share a request, so `other` provides those that race in the server.
+async fn assert_claims(store: &SqlWatermarks, other: &SqlWatermarks) {
+    let name = &SequenceName::new("claimed").unwrap();
+    let claim_in = async |store: &SqlWatermarks, scope: &str, from, watermark, reads: &[&str]| {
         let reads = reads.iter().map(|&scope| (scope.to_owned(), name)).collect();
-        claims.claim(&Claim { scope, name, from, watermark, reads }, after(60_000)).await.unwrap()
+        let claim = Claim { scope, name, from, watermark, reads };
+        store.claims().unwrap().claim(&claim, after(60_000)).await.unwrap()
+    };
+    let claim = async |scope: &str, from, watermark, reads: &[&str]| {
+        claim_in(store, scope, from, watermark, reads).await
     };
     let up = |value| watermark(value, 1);
     assert_eq!(claim("a", 0, up(10), &[]).await, Some(vec![]));
@@ -167,12 +173,29 @@ async fn assert_claims(store: &SqlWatermarks) {
     for round in 0..20 {
         // Even rounds race to insert the row, and odd rounds to update it.
         let (scope, end) = (format!("race {}", round / 2), up(round + 1));
-        let race = || claim(&scope, round, end, &[]);
-        let results: [_; 4] = tokio::join!(race(), race(), race(), race()).into();
+        let race = |store| claim_in(store, &scope, round, end, &[]);
+        let results = join_all([store, other, store, other].map(race)).await;
         assert_eq!(results.iter().flatten().count(), 1);
         // Of two claims on different rows, at least one sees the other.
-        let (x, y) = tokio::join!(claim("x", round, end, &["y"]), claim("y", round, end, &["x"]));
+        let (x, y) =
+            tokio::join!(claim("x", round, end, &["y"]), claim_in(other, "y", round, end, &["x"]));
         assert!([x.unwrap(), y.unwrap()].contains(&vec![vec![end]]));
+    }
+
+    // Two clients claim the same rows in opposite orders. Each row has one winner, who reads it.
+    let scopes: Vec<_> = (1..=150).map(|value| (format!("shared {value}"), up(value))).collect();
+    let claim_all = async |store, scopes: Vec<&(String, DurableWatermark)>| {
+        let claim =
+            async |(scope, end): &(String, _)| claim_in(store, scope, 0, *end, &[scope]).await;
+        join_all(scopes.into_iter().map(claim)).await
+    };
+    let (forward, backward) = tokio::join!(
+        claim_all(store, scopes.iter().collect()),
+        claim_all(other, scopes.iter().rev().collect())
+    );
+    for ((scope, end), results) in scopes.iter().zip(forward.iter().zip(backward.iter().rev())) {
+        let won: Vec<_> = results.0.iter().chain(results.1).collect();
+        assert_eq!(won, [&vec![vec![*end]]], "{scope}");
     }
 }
 
@@ -197,7 +220,7 @@ fn assert_conforms(url: &str) {
         assert_forward_only(&store).await;
         assert_keeps_keys(&store, 1000).await;
         assert_raises_many(&store).await;
-        assert_claims(&store).await;
+        assert_claims(&store, &SqlWatermarks::new(url).unwrap()).await;
 
         // Scopes and names are compared byte by byte, and are never interpreted.
         let mut rng = fastrand::Rng::with_seed(0);
