@@ -4,8 +4,7 @@
 //!     cargo bench -p lamport-seq-bench --bench hot_path
 //!
 //! Every benchmark runs on 1, 2 and 4 threads and reports throughput per thread. The threads
-//! contend for one generator, except in `plain_add`, `local` and the UUID benchmarks. Blocks may
-//! grow to 2^30 IDs, 1,024 times the default, so that reservations do not affect the result.
+//! contend for one generator, except in `plain_add`, `local` and the UUID benchmarks.
 
 use std::hint::black_box;
 use std::sync::Mutex;
@@ -29,8 +28,7 @@ fn main() {
 
 /// Returns a sequence that has warmed up to large blocks.
 fn sequence() -> Sequence {
-    let sequence =
-        Client::in_memory().sequence("orders").block_sizes(100..=1 << 30).open_blocking();
+    let sequence = Client::in_memory().sequence("orders").open_blocking();
     let Ok(sequence) = sequence else { unreachable!("the in-memory store cannot fail") };
     for _ in 0..20_000_000 {
         take(&sequence);

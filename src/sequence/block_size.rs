@@ -40,9 +40,11 @@ pub struct Usage {
 ///   so contending clients reserve less often. Unknown outcomes have no effect.
 /// - A block never exceeds 1/1024 of the remaining IDs, even if that is below the minimum, so one
 ///   client cannot starve the others near the end of the sequence.
+/// - Unless a maximum is set, a block exceeds 1,048,576 IDs only once more than ten million were
+///   issued recently, and then takes at most a millionth of the remaining IDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adaptive {
-    /// The minimum and maximum block size. Defaults to `100..=1 << 20`.
+    /// The minimum and maximum block size. Defaults to `100..=u64::MAX`, which sets no maximum.
     pub sizes: RangeInclusive<u64>,
     /// How long a block should last, from one second to one minute. Defaults to 10 seconds.
     pub lasts: Duration,
@@ -50,10 +52,15 @@ pub struct Adaptive {
 
 impl Default for Adaptive {
     fn default() -> Self {
-        Self { sizes: 100..=1 << 20, lasts: Duration::from_secs(10) }
+        Self { sizes: 100..=NO_MAXIMUM, lasts: Duration::from_secs(10) }
     }
 }
 
+const NO_MAXIMUM: u64 = u64::MAX;
+/// The largest block of a short burst or a small sequence, unless a maximum is set.
+const LARGE_BLOCK: u64 = 1 << 20;
+/// Callers that have recently taken this many IDs are no burst.
+pub(super) const SUSTAINED_IDS: u64 = 10_000_000;
 /// The maximum ratio between consecutive block sizes.
 const MAX_GROWTH: u64 = 8;
 /// The longest that an [`Adaptive`] block is sized to last. A longer lookahead is covered in the
@@ -93,7 +100,19 @@ fn adaptive_size(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) ->
 
     // Near the end of the sequence, leaving IDs to other clients matters more than the minimum.
     let fair_share = (usage.left / REMAINING_DIVISOR).max(1);
-    wanted.max(*sizes.start()).min(*sizes.end()).min(fair_share)
+    wanted.min(default_maximum(usage, sizes)).max(*sizes.start()).min(*sizes.end()).min(fair_share)
+}
+
+/// Returns the limit that applies if `sizes` has no maximum. A restart burns up to two blocks, so
+/// only a sustained load on a large sequence justifies very large ones.
+fn default_maximum(usage: &Usage, sizes: &RangeInclusive<u64>) -> u64 {
+    match *sizes.end() {
+        NO_MAXIMUM if usage.recently_issued > SUSTAINED_IDS => {
+            (usage.left / LARGE_BLOCK).max(LARGE_BLOCK)
+        }
+        NO_MAXIMUM => LARGE_BLOCK,
+        chosen => chosen,
+    }
 }
 
 /// Uses the same size for every block.
@@ -133,4 +152,32 @@ pub(super) fn ceil_to_u64(ids: f64) -> u64 {
 #[expect(clippy::cast_precision_loss, reason = "a rate is approximate")]
 pub(super) fn per_second(ids: u64, time: Duration) -> f64 {
     ids as f64 / time.as_secs_f64()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BIGINT: u64 = 1 << 63;
+    const INT: u64 = 1 << 31;
+
+    #[test]
+    fn only_a_sustained_load_on_a_large_sequence_gets_very_large_blocks() {
+        let block = |sizes, recently_issued, left| {
+            let usage = Usage {
+                last_block: 1 << 30,
+                ids_per_second: 1e8,
+                conflicts: 0,
+                left,
+                recently_issued,
+            };
+            Adaptive { sizes, ..Adaptive::default() }.next_block(&usage)
+        };
+        let default = || Adaptive::default().sizes;
+
+        assert_eq!(block(default(), 3_000_000_000, BIGINT), 1_000_000_000);
+        assert_eq!(block(default(), SUSTAINED_IDS, BIGINT), 1_048_576);
+        assert_eq!(block(default(), 1_000_000_000, INT), 1_048_576);
+        assert_eq!(block(100..=5_000_000, SUSTAINED_IDS, BIGINT), 5_000_000);
+    }
 }

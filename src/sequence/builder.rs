@@ -132,10 +132,10 @@ impl SequenceBuilder {
         self
     }
 
-    /// Sets the minimum and maximum block size, from 1 to 2^30 IDs. Defaults to `100..=1 << 20`.
+    /// Sets the minimum and maximum block size, from 1 to 2^30 IDs. By default, the minimum is
+    /// 100, and demand alone limits the size.
     ///
-    /// Within these limits, [`Adaptive`] sizes each block to last ten seconds. Raise the maximum if
-    /// a process issues more than 100,000 IDs per second.
+    /// Within these limits, [`Adaptive`] sizes each block to last ten seconds.
     ///
     /// In a store that skips ahead after a crash, a block takes only a share of the IDs below the
     /// sequence's ceiling. It can then be smaller than the default minimum, but not than one that you
@@ -514,7 +514,7 @@ impl IntoFuture for SequenceBuilder {
 
     /// Opens the sequence, creating it if requested. This does not wait for any IDs.
     ///
-    /// Opening takes two serial reads, and reads the durable watermarks. Creating adds two
+    /// Opening takes two quorum reads, and reads the durable watermarks. Creating adds two
     /// conditional writes and two reads that need every replica, and raises the watermarks.
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::block_size::{BURST_WINDOW, Usage, ceil_to_u64, per_second};
+use super::block_size::{BURST_WINDOW, SUSTAINED_IDS, Usage, ceil_to_u64, per_second};
 
 /// The total number of IDs that a generator had issued at one time.
 #[derive(Clone, Copy, Debug)]
@@ -51,8 +51,6 @@ pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
 /// The maximum ratio of the IDs that are expected within a minute to those issued recently. The
 /// rate during a short burst says little, and a ceiling is never lowered.
 const MAX_EXPECTED_GROWTH: u64 = 16;
-/// Callers that have recently taken this many IDs are no burst.
-const SUSTAINED_IDS: u64 = 10_000_000;
 
 impl DemandTracker {
     pub(crate) fn new() -> Self {

@@ -97,10 +97,10 @@ impl Sequence {
 
     /// Returns the next ID, waiting for a reservation if none is buffered.
     ///
-    /// A reservation costs one conditional write and one serial read, plus one of each per
+    /// A reservation costs one conditional write and one read, and another write for each
     /// conflict. It also reads the [durable watermarks](crate::store::WatermarkOptions) before the
-    /// write and raises them after it. In Cassandra's `watermarks` table, that takes at least two
-    /// reads and one write, which reservations within 100 ms of each other share.
+    /// write, and raises them beside the read. Reservations within 100 ms of each other share the
+    /// reads of Cassandra's `watermarks` table.
     ///
     /// With a watermark store, a reservation also takes a conditional write there. With skip-ahead,
     /// a very large one [waits for the cluster's disks](SequenceBuilder::timeout).
@@ -455,11 +455,17 @@ impl Future for NextId<'_> {
         {
             return Poll::Ready(Ok(id));
         }
+        self.poll_slowly(context)
+    }
+}
 
+impl NextId<'_> {
+    /// A separate function, so that callers inline only the buffered case.
+    #[cold]
+    fn poll_slowly(&mut self, context: &mut Context<'_>) -> Poll<Result<i64, Error>> {
         let generator = self.generator;
         let wait = || Box::pin(async move { generator.ready().await?.next_id().await }) as _;
-        let waiting = self.waiting.get_or_insert_with(wait);
-        waiting.as_mut().poll(context)
+        self.waiting.get_or_insert_with(wait).as_mut().poll(context)
     }
 }
 

@@ -116,12 +116,11 @@ impl Caller {
                 return Ok(());
             }
 
-            let Some(id) = self.source.try_next() else {
+            if self.take_buffered(1) == 0 {
                 self.wait(began).await?;
                 continue;
-            };
+            }
             let took = began.elapsed();
-            self.tracker.add(id);
 
             // Reading the clock for every buffered call would distort the result, so the call that
             // was timed above stands for a whole batch.
@@ -142,13 +141,7 @@ impl Caller {
 
     /// Takes up to `max` buffered IDs and returns how many it took.
     fn take_buffered(&mut self, max: u64) -> u64 {
-        for taken in 0..max {
-            match self.source.try_next() {
-                Some(id) => self.tracker.add(id),
-                None => return taken,
-            }
-        }
-        max
+        self.source.take_buffered(max, &mut self.tracker)
     }
 
     /// Makes calls on schedule. Latency is measured from when each call was due, which avoids
@@ -170,8 +163,7 @@ impl Caller {
 
             // All callers share one schedule, in which this caller makes every `stride`-th call.
             schedule.number += schedule.stride;
-            if let Some(id) = self.source.try_next() {
-                self.tracker.add(id);
+            if self.take_buffered(1) == 1 {
                 let ended = Instant::now();
                 if ended >= self.window.from {
                     self.tally.ids += 1;

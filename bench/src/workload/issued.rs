@@ -73,6 +73,15 @@ impl IdTracker {
         self.next = id.wrapping_add(self.increment);
     }
 
+    /// Records up to `max` IDs from `next`, and returns how many it has yielded.
+    pub(crate) fn add_each(&mut self, max: u64, mut next: impl FnMut() -> Option<i64>) -> u64 {
+        for taken in 0..max {
+            let Some(id) = next() else { return taken };
+            self.add(id);
+        }
+        max
+    }
+
     /// Records all IDs from `first` to `last`.
     pub(crate) fn add_range(&mut self, first: i64, last: i64) {
         self.add(first);

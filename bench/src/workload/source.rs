@@ -1,11 +1,13 @@
 //! The ID source for each benchmark mode.
 
 use std::hint::black_box;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 
 use lamport_seq::__private::open_sequence;
 use lamport_seq::{Definition, Error, IdRange, LocalSequence, Sequence, StoreHandle};
 
-use super::{Naive, Reservations, Trial};
+use super::{IdTracker, Naive, Reservations, Trial};
 use crate::mode::Mode;
 
 /// The minimum adaptive block size, unless the ceiling is lower.
@@ -75,17 +77,16 @@ impl Source {
         }
     }
 
-    /// Returns the next ID if one is buffered.
-    #[inline]
-    pub(crate) fn try_next(&mut self) -> Option<i64> {
+    /// Passes up to `max` buffered IDs to `tracker`, and returns how many there were.
+    pub(crate) fn take_buffered(&mut self, max: u64, tracker: &mut IdTracker) -> u64 {
         match self {
-            Self::Buffered(sequence) => sequence.try_next_id().ok(),
-            Self::Local(_, local) => local.try_next_id().ok(),
-            Self::Noop(number) => {
+            Self::Buffered(sequence) => tracker.add_each(max, || if_ready(sequence.next_id())),
+            Self::Local(_, local) => tracker.add_each(max, || local.try_next_id().ok()),
+            Self::Noop(number) => tracker.add_each(max, || {
                 *number = black_box(*number + 1);
                 Some(*number)
-            }
-            Self::Strict(_) | Self::Reserve(..) | Self::Naive(_) => None,
+            }),
+            Self::Strict(_) | Self::Reserve(..) | Self::Naive(_) => 0,
         }
     }
 
@@ -124,6 +125,14 @@ impl Source {
             Self::Naive(naive) => naive.reservations(),
             _ => self.sequence().map_or_default(|sequence| sequence.statistics().into()),
         }
+    }
+}
+
+/// Returns the result of `call` unless it has to wait. A later call reports any error.
+fn if_ready(call: impl Future<Output = Result<i64, Error>>) -> Option<i64> {
+    match pin!(call).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(Ok(id)) => Some(id),
+        Poll::Ready(Err(_)) | Poll::Pending => None,
     }
 }
 

@@ -74,7 +74,7 @@ async fn s33_blocks_stay_small_where_nothing_waits() {
         let sequence = open(&site).await.unwrap();
         assert_served(&sequence, rate, false).await;
         let statistics = sequence.statistics();
-        assert!(statistics.block_size <= (11 * rate).min(1 << 20), "{statistics:?}");
+        assert!(statistics.block_size <= 11 * rate, "{statistics:?}");
         assert!(statistics.buffered <= 14 * rate, "{statistics:?}");
     }
 }

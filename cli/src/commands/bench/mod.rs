@@ -78,7 +78,7 @@ pub(crate) struct Args {
     /// adaptive]
     #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK))]
     block: Option<u64>,
-    /// Maximum adaptive block size [default: 1048576]
+    /// Maximum adaptive block size [default: none]
     #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK), conflicts_with = "block")]
     #[arg(hide_short_help = true)]
     ceiling: Option<u64>,

@@ -113,7 +113,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "MIB", value_parser = count, hide_short_help = true)]
     client_memory: Option<u64>,
     /// Limit the IDs per reservation, for one sequence or all; smaller blocks burn fewer IDs on
-    /// restart; can be repeated [default: 100..1048576]
+    /// restart; can be repeated [default: at least 100, sized by demand]
     #[arg(long, value_name = "[NAME=]MIN..MAX", value_parser = block_size, hide_short_help = true)]
     block_size: Vec<BlockSize>,
     /// Keys of each per-key sequence to keep in memory; eviction burns no IDs [default: 10000]
