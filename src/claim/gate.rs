@@ -4,8 +4,6 @@
 //! enforce stops, read the *decisions* (journal entries such as a drop), and avoid gaps and futile
 //! writes.
 
-use std::future::ready;
-
 use tokio::time::Instant;
 
 use super::request;
@@ -13,11 +11,11 @@ use super::request::CLAIM_WAIT;
 use crate::crashes::MIN_RESTART;
 use crate::error::Error;
 use crate::evidence::Urgency;
-use crate::protocol::checks::Checks;
+use crate::protocol::checks::{Checks, EarlyRaise};
 use crate::protocol::headroom::Room;
 use crate::protocol::protection::{Gate, Ownership, Preparation, Step};
 use crate::protocol::{Protocol, Retry, Start};
-use crate::runtime::{Backoff, BoxFuture};
+use crate::runtime::Backoff;
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
@@ -49,8 +47,9 @@ impl Gate for ClaimGate {
         Room::UNLIMITED
     }
 
-    fn while_confirming<'a>(&'a self, _: &'a Checks<'_>, _: Row, _: Instant) -> BoxFuture<'a, ()> {
-        Box::pin(ready(()))
+    /// A watermark that precedes a failed claim could look like a loss in both databases (S30).
+    fn early_urgency(&self) -> Option<Urgency> {
+        None
     }
 
     fn after_write<'a>(
@@ -58,6 +57,7 @@ impl Gate for ClaimGate {
         checks: &'a Checks<'_>,
         old: &'a Row,
         new: &'a Row,
+        _: EarlyRaise,
         deadline: Instant,
     ) -> Step<'a, Ownership> {
         Box::pin(async move {

@@ -481,18 +481,6 @@ impl Locations {
         own.into_iter().chain([parent]).collect()
     }
 
-    /// Raises only the watermark in the store's own table.
-    #[boxed]
-    pub(crate) async fn raise_own(
-        &self,
-        state: &WatermarkState,
-        row: &Row,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        let instance = self.identity_of(state, deadline).await?.instance;
-        self.write_own(state, DurableWatermark::new(*row, instance), deadline).await
-    }
-
     async fn write_own(
         &self,
         state: &WatermarkState,
@@ -576,7 +564,6 @@ impl Locations {
                 state.note_stored(watermark);
                 true
             }
-            Upkeep::Coalesced if state.has_stored(&watermark.row) => true,
             Upkeep::Coalesced => match state.plan_write(watermark, urgency) {
                 WriteTime::Now => false,
                 WriteTime::Scheduled => true,

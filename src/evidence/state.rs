@@ -241,12 +241,6 @@ impl WatermarkState {
         }
     }
 
-    /// Returns whether the store's own table is known to have exactly the watermark of `row`.
-    pub(crate) fn has_stored(&self, row: &Row) -> bool {
-        let is_same = |stored: &DurableWatermark| stored.row.timestamp == row.timestamp;
-        lock(&self.inner).stored.iter().any(is_same)
-    }
-
     pub(crate) fn stored(&self) -> Vec<DurableWatermark> {
         lock(&self.inner).stored.clone()
     }

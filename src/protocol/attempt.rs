@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::future::{join, select};
 use tokio::time::{Instant, sleep};
 
-use super::checks::Move;
+use super::checks::{EarlyRaise, Move};
 use super::contention::is_congestion;
 use super::handle::WriteOrder;
 use super::pending::Pending;
@@ -195,10 +195,11 @@ impl Protocol {
         steps: &Move<'_>,
         old: &Row,
         target: LamportTimestamp,
+        early: EarlyRaise,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
         let confirmed = Row { timestamp: target, ..*old };
-        let ownership = steps.after_write(old, &confirmed, retry.deadline).await;
+        let ownership = steps.after_write(old, &confirmed, early, retry.deadline).await;
 
         match ownership.inspect_err(|error| self.count_if_unknown(error))? {
             Ownership::Owned => Ok(Attempt::Ours),

@@ -29,7 +29,10 @@ impl Protocol {
     ) -> Result<Ownership, Error> {
         retry.add_doubt("the write was applied, but the confirming read failed");
         let known = self.state.row();
-        let mut found = self.read_and_complete(retry).await?;
+        let mut found = match self.read_written(target, retry.deadline).await {
+            Some(row) => Some(row),
+            None => self.read_and_complete(retry).await?,
+        };
 
         // A quorum that lacks this write may have granted its range to another client too (S37).
         let mut ownership = Ownership::Owned;
@@ -49,10 +52,31 @@ impl Protocol {
         Ok(ownership)
     }
 
-    /// Reads the row without consensus. Returns `None` if a serial read is needed instead.
+    /// Returns the row if a quorum shows exactly the applied write of `target`. That read takes no
+    /// part in Paxos, so it is faster than a serial one and preempts no other client.
+    async fn read_written(&self, target: LamportTimestamp, deadline: Instant) -> Option<Row> {
+        // A store without replicas has no cheaper read.
+        self.store.replicas()?;
+        let row = self.read_unchanged(deadline).await?;
+        let is_one_write = row.written.is_none_or(|times| times.value_us == times.node_us);
+        (row.timestamp == target && is_one_write).then_some(row)
+    }
+
+    /// Returns the row if a quorum shows the last known one. Anything else needs a serial read.
+    pub(super) async fn read_unchanged(&self, deadline: Instant) -> Option<Row> {
+        let found = self.read_quorum(deadline).await?;
+        (Row { written: found.written, ..self.state.row()? } == found).then_some(found)
+    }
+
+    /// Reads the row without consensus, and stops nothing. Returns `None` if the read fails, or
+    /// finds no valid row. A key without a row reads as unused (S21).
     pub(super) async fn read_quorum(&self, deadline: Instant) -> Option<Row> {
         let read = timeout(QUORUM_READ_TIMEOUT, self.store.read_quorum(self.name(), deadline));
-        read.await.ok()?.ok()?
+        match (read.await.ok()?.ok()?, &self.parent) {
+            (found, None) => found,
+            (None, Some(parent)) => Some(Row::absent_key(parent.definition())),
+            (Some(row), Some(parent)) => parent.validate_key(row).ok().filter(Row::is_key),
+        }
     }
 
     /// Stops the sequence unless `value` and `node` have the same write time. Every transaction

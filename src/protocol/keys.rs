@@ -104,24 +104,15 @@ impl Parent {
 
         if self.confirmed.load(Ordering::SeqCst) < first_usable_read {
             let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
-            // A quorum read may be stale, so only a serial one can stop or widen the sequence (S4).
-            if !self.is_unchanged(deadline).await {
+            // Serial reads from every client would contend for this one row. But a quorum read may
+            // be stale, so only a serial one can stop or widen the sequence (S4).
+            if self.protocol.read_unchanged(deadline).await.is_none() {
                 let row = self.protocol.read_or_repair(&mut retry).await;
                 self.protocol.publish_if_lost(row, deadline).await?;
             }
             self.confirmed.fetch_max(number, Ordering::SeqCst);
         }
         Ok(self.protocol.state.check()?)
-    }
-
-    /// Returns whether a quorum read shows the known row. Serial reads from every client would
-    /// contend for this one row.
-    async fn is_unchanged(&self, deadline: Instant) -> bool {
-        let Some(found) = self.protocol.read_quorum(deadline).await else { return false };
-        self.protocol
-            .state
-            .row()
-            .is_some_and(|known| Row { written: found.written, ..known } == found)
     }
 }
 
@@ -182,13 +173,36 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<(Row, WatermarkReport), Error> {
+        self.check_key(self.read_key_ignoring_watermarks(deadline), deadline).await
+    }
+
+    /// Like [`read_key`](Self::read_key), but a healthy key needs no serial read. Its row may be
+    /// outdated, which the condition of its first reservation then shows (S40).
+    pub(crate) async fn open_key(&self, deadline: Instant) -> Result<Row, Error> {
+        let read = async {
+            if self.store.replicas().is_some()
+                && let Some(row) = self.read_quorum(deadline).await.filter(|row| !row.retired)
+            {
+                return Ok(self.state.check_read(None, Some(row))?);
+            }
+            self.read_key_ignoring_watermarks(deadline).await
+        };
+        Ok(self.check_key(read, deadline).await?.0)
+    }
+
+    /// Compares the row that `read` returns with the key's watermarks.
+    async fn check_key(
+        &self,
+        read: impl Future<Output = Result<Row, Error>>,
+        deadline: Instant,
+    ) -> Result<(Row, WatermarkReport), Error> {
         self.check_stop()?;
         let uses_claims = self.protection().has_complete_evidence();
 
         let retry = &mut Retry::until(deadline);
         let (evidence, mut row, is_name_taken) = try_join3(
             self.read_evidence(Urgency::Immediate, retry),
-            self.read_key_ignoring_watermarks(deadline),
+            read,
             self.is_known_as_sequence(deadline),
         )
         .await?;

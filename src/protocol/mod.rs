@@ -6,8 +6,8 @@
 //! 1. Start from the last known row, `old`. Under contention, wait for a turn.
 //! 2. Compute `new`, the last of the requested IDs after `old.value`.
 //! 3. Generate a UUID and send `UPDATE .. SET node = uuid, value = new .. IF value = old.value ..`.
-//! 4. If *applied*, read the row. If it shows this attempt or a later value, the client has won
-//!    the range. The store's protection, described below, can still burn it.
+//! 4. If *applied*, read the row. If a quorum shows this attempt, or else a serial read shows it or
+//!    a later value, the client has won the range. The store's protection can still burn it.
 //! 5. If *not applied*, another client won the race. Retry from the row that it wrote.
 //! 6. If the outcome is *unknown*, read the row. The client has won only if the row shows this
 //!    exact attempt; a later value proves nothing. Otherwise abandon the attempt, which may still
@@ -68,7 +68,7 @@
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
 //! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `checks/`, `evidence/verdict.rs` |
-//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `checks/`, `evidence/locations.rs` |
+//! | S18 | A reservation raises the durable watermarks before its IDs are issued | `checks/`, `evidence/locations.rs` |
 //! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `checks/publish.rs`, `checks/lost_keys.rs` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
@@ -126,8 +126,8 @@ use futures_util::future::join3;
 use tokio::time::Instant;
 
 use self::attempt::Attempt;
+use self::checks::{EarlyRaise, Move, Purpose};
 pub(crate) use self::checks::{Followers, Position, escalated, publish};
-use self::checks::{Move, Purpose};
 pub(crate) use self::create::{Creator, creation_grace};
 pub use self::follow::Follower;
 pub(crate) use self::follow::resume_recovered;
@@ -241,15 +241,7 @@ impl Protocol {
             // 3 to 6. Write with a new UUID, so that no other write can pass for this one (S2).
             let new = LamportTimestamp::new(value, self.rng.attempt()?);
             let mut pending = Pending::begin(self, &old.row, new, fields);
-            let attempt =
-                match self.attempt(&old.row, new, &steps, turn, &mut retry, &mut pending).await {
-                    Ok(Attempt::Ours) => {
-                        // The protection's steps need no turn, and must not delay other clients.
-                        turn.leave_or_keep().await;
-                        self.protect(&steps, &old.row, new, &mut retry).await
-                    }
-                    other => other,
-                };
+            let attempt = self.attempt(&old.row, new, &steps, turn, &mut retry, &mut pending).await;
             pending.end(matches!(attempt, Ok(Attempt::Ours)));
             self.contention.end_attempt();
 
@@ -271,7 +263,7 @@ impl Protocol {
         }
     }
 
-    /// Sends one conditional write from `old` to `target`, and decides whether this client has won
+    /// Sends one conditional write from `old` to `target`, and decides whether this client may issue
     /// the range. These are steps 3 to 6 at the top of this file. `pending` records the outcome.
     #[boxed]
     async fn attempt(
@@ -287,27 +279,32 @@ impl Protocol {
         let began = Instant::now();
         let response = self.send_write(old, target, pending, retry.deadline).await;
 
-        match response {
+        let (attempt, early) = match response {
             // 4. Applied: confirm it with a read, while the next client gets ready.
             Ok(Swapped::Applied) => {
-                let beside =
-                    steps.while_confirming(Row { timestamp: target, ..*old }, retry.deadline);
-                join3(self.confirm_applied(old, target, retry), beside, turn.leave_or_keep())
-                    .await
-                    .0
+                let raise = steps.raise_early(Row { timestamp: target, ..*old }, retry.deadline);
+                let confirm = self.confirm_applied(old, target, retry);
+                let (attempt, early, ()) = join3(confirm, raise, turn.leave_or_keep()).await;
+                (attempt?, early)
             }
             // 5. Not applied: another client has won the race.
             Ok(Swapped::NotApplied { found }) => {
                 pending.conflict();
                 turn.failed(began.elapsed());
-                Ok(self.concede(old, found, retry))
+                return Ok(self.concede(old, found, retry));
             }
             // 6. Failed: if the outcome is unknown, look for this attempt in the row.
             Err(error) => {
                 pending.failed(error.kind());
-                self.read_back(error, began.elapsed(), old, target, turn, retry).await
+                let found = self.read_back(error, began.elapsed(), old, target, turn, retry);
+                (found.await?, EarlyRaise::NotSent)
             }
-        }
+        };
+        let Attempt::Ours = attempt else { return Ok(attempt) };
+
+        // The protection's steps need no turn, and must not delay other clients.
+        turn.leave_or_keep().await;
+        self.protect(steps, old, target, early, retry).await
     }
 }
 

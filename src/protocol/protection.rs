@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::checks::{Checks, Loss};
+use super::checks::{Checks, EarlyRaise, Loss};
 use super::handle::StoreHandle;
 use super::headroom::{Need, Room};
 use super::pacing::Pacing;
@@ -66,14 +66,9 @@ pub(crate) trait Gate: Send + Sync {
     /// Returns how far that write may move `row` (S33).
     fn room(&self, row: &Row) -> Room;
 
-    /// Sends requests beside the read that confirms an applied write, so that
-    /// [`after_write`](Self::after_write) need not wait for them. Failures are ignored.
-    fn while_confirming<'a>(
-        &'a self,
-        checks: &'a Checks<'_>,
-        new: Row,
-        deadline: Instant,
-    ) -> BoxFuture<'a, ()>;
+    /// Returns how to raise the watermarks beside the read that confirms an applied write, or
+    /// `None` if they must wait for [`after_write`](Self::after_write).
+    fn early_urgency(&self) -> Option<Urgency>;
 
     /// Decides whether the IDs of a confirmed write from `old` to `new` may be issued. After an
     /// error, they may not.
@@ -82,6 +77,7 @@ pub(crate) trait Gate: Send + Sync {
         checks: &'a Checks<'_>,
         old: &'a Row,
         new: &'a Row,
+        early: EarlyRaise,
         deadline: Instant,
     ) -> Step<'a, Ownership>;
 }
@@ -232,8 +228,8 @@ impl Gate for Unprotected {
         Room::UNLIMITED
     }
 
-    fn while_confirming<'a>(&'a self, _: &'a Checks<'_>, _: Row, _: Instant) -> BoxFuture<'a, ()> {
-        Box::pin(ready(()))
+    fn early_urgency(&self) -> Option<Urgency> {
+        Some(Urgency::Reservation)
     }
 
     fn after_write<'a>(
@@ -241,16 +237,10 @@ impl Gate for Unprotected {
         checks: &'a Checks<'_>,
         _: &'a Row,
         new: &'a Row,
+        early: EarlyRaise,
         deadline: Instant,
     ) -> Step<'a, Ownership> {
-        Box::pin(async move {
-            if !checks.confirm_declaration(deadline).await? {
-                return Ok(Ownership::Burned);
-            }
-            // No ID may be in use without evidence of it, so a failure burns the range (S18).
-            checks.protocol.raise_at(Urgency::Reservation, new, deadline).await?;
-            Ok(Ownership::Owned)
-        })
+        Box::pin(checks.finish_raise(new, Urgency::Reservation, early, deadline))
     }
 }
 

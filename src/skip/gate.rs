@@ -10,11 +10,10 @@ use super::suspects::Heard;
 use crate::crashes::{Era, Survey};
 use crate::error::Error;
 use crate::evidence::Urgency;
-use crate::protocol::checks::Checks;
+use crate::protocol::checks::{Checks, EarlyRaise};
 use crate::protocol::headroom::Room;
 use crate::protocol::protection::{Gate, Ownership, Preparation, Step};
 use crate::protocol::{Protocol, Retry, Start};
-use crate::runtime::BoxFuture;
 use crate::store::{Row, StoreError, StoreErrorKind};
 
 /// How long rapid attempts may share a read of the ceiling.
@@ -89,21 +88,8 @@ impl Gate for EraGate<'_> {
         self.guard.room(known.and_then(|known| known.ceiling.as_ref()), row)
     }
 
-    /// Raises the store's own watermark early.
-    fn while_confirming<'a>(
-        &'a self,
-        checks: &'a Checks<'_>,
-        new: Row,
-        deadline: Instant,
-    ) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let Protocol { locations, state, .. } = checks.protocol;
-            if self.needs_own_watermark()
-                && checks.confirm_declaration(deadline).await.unwrap_or(false)
-            {
-                drop(locations.raise_own(&state.watermarks, &new, deadline).await);
-            }
-        })
+    fn early_urgency(&self) -> Option<Urgency> {
+        Some(self.urgency())
     }
 
     /// No crash may have overlapped the write.
@@ -112,23 +98,18 @@ impl Gate for EraGate<'_> {
         checks: &'a Checks<'_>,
         _: &'a Row,
         new: &'a Row,
+        early: EarlyRaise,
         deadline: Instant,
     ) -> Step<'a, Ownership> {
         Box::pin(async move {
-            let protocol = checks.protocol;
-            if !checks.confirm_declaration(deadline).await? {
+            if checks.finish_raise(new, self.urgency(), early, deadline).await? == Ownership::Burned
+            {
                 return Ok(Ownership::Burned);
             }
 
-            // No ID may be in use without evidence of it, so a failure burns the range (S18).
-            let is_urgent =
-                self.needs_own_watermark() && !protocol.state.watermarks.has_stored(new);
-            let urgency = if is_urgent { Urgency::Immediate } else { Urgency::Reservation };
-            protocol.raise_at(urgency, new, deadline).await?;
-
             // Check last, because a crash until now may have let another client take the range
             // (S24).
-            self.confirm(protocol, deadline).await
+            self.confirm(checks.protocol, deadline).await
         })
     }
 }
@@ -179,10 +160,11 @@ impl<'g> EraGate<'g> {
         }
     }
 
-    /// Returns whether the store's own watermark must not be deferred. After a crash, Paxos can set
-    /// the row back on all replicas, and only that watermark then shows it (S42).
-    fn needs_own_watermark(&self) -> bool {
-        self.era.is_some() && !self.guard.sync_time().is_zero()
+    /// Returns whether the store's own watermark may be deferred. After a crash, Paxos can set the
+    /// row back on all replicas, and only that watermark then shows it (S42).
+    fn urgency(&self) -> Urgency {
+        let may_lose = self.era.is_some() && !self.guard.sync_time().is_zero();
+        if may_lose { Urgency::Immediate } else { Urgency::Reservation }
     }
 
     /// Fails after a possible loss, and burns the range if a replica may have restarted during the

@@ -1,10 +1,14 @@
 //! Counts the requests that each operation waits for, so that a new one is a visible decision.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use lamport_seq::__private::{StoreHandleExt as _, open_per_key, open_sequence};
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::{Catalog, Definition, StoreHandle};
+use lamport_seq::store::{DurableWatermark, StoreFuture, WatermarkOptions, WatermarkStore};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, Definition, SequenceName, StoreHandle};
 use test_support::outage::{Databases, Link};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -38,6 +42,12 @@ async fn cost<T>(databases: &Databases, operation: impl Future<Output = T>) -> (
     (began.elapsed().as_millis() / LATENCY.as_millis(), databases.take_requests())
 }
 
+/// Lets background writes end, and reads the declaration again, as a heartbeat does.
+async fn rest(store: &StoreHandle) {
+    sleep(Duration::from_secs(5)).await;
+    store.check_independent_store(Instant::now() + 10 * LATENCY).await.unwrap();
+}
+
 /// Returns the costs of a strict ID, a cached key and a new key, while the declaration is valid.
 async fn costs(declaration: Declaration) -> [(u128, [u32; 2]); 3] {
     let databases = distant_databases(declaration).await;
@@ -46,16 +56,11 @@ async fn costs(declaration: Declaration) -> [(u128, [u32; 2]); 3] {
     let keys = open_per_key(&store, "keys").await.unwrap();
     keys.next_id("cached").await.unwrap();
     strict.next_id().await.unwrap();
-    // Background writes end, and the declaration is read again, as by a heartbeat.
-    let rest = async || {
-        sleep(Duration::from_secs(5)).await;
-        store.check_independent_store(Instant::now() + 10 * LATENCY).await.unwrap();
-    };
-    rest().await;
+    rest(&store).await;
     let strict = cost(&databases, async { strict.next_id().await.unwrap() }).await;
-    rest().await;
+    rest(&store).await;
     let cached = cost(&databases, async { keys.next_id("cached").await.unwrap() }).await;
-    rest().await;
+    rest(&store).await;
     [strict, cached, cost(&databases, async { keys.next_id("new").await.unwrap() }).await]
 }
 
@@ -67,7 +72,71 @@ async fn s29_with_claims_an_id_costs_a_write_a_read_and_a_claim() {
 #[tokio::test(start_paused = true)]
 async fn s17_s18_without_claims_an_id_also_reads_and_raises_its_watermark() {
     for declaration in [Declaration::Off, SKIP] {
-        assert_eq!(costs(declaration).await, [(4, [6, 0]), (4, [7, 0]), (5, [9, 0])]);
+        assert_eq!(costs(declaration).await, [(3, [6, 0]), (4, [7, 0]), (5, [9, 0])]);
+    }
+}
+
+/// A host's directory, where each raise is one sync that takes as long as a request.
+#[derive(Default)]
+struct SlowDisk {
+    memory: MemoryStore,
+    syncs: AtomicU32,
+}
+
+impl WatermarkStore for SlowDisk {
+    fn watermark_location(&self) -> String {
+        "/var/lib/lseq".to_owned()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        self.memory.read_watermarks(scope, name, deadline)
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            sleep(LATENCY).await;
+            self.syncs.fetch_add(1, Ordering::Relaxed);
+            self.memory.raise_watermark(scope, name, watermark, deadline).await
+        })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        self.memory.list_watermarks(scope, deadline)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s18_one_sync_precedes_each_id_and_overlaps_the_read_unless_it_must_follow_a_claim() {
+    for (declaration, expected) in [(SKIP, (3, [6, 0])), (Declaration::Independent, (4, [2, 1]))] {
+        let databases = distant_databases(declaration).await;
+        let disk = Arc::new(SlowDisk::default());
+        let options = match declaration {
+            Declaration::Independent => databases.options(),
+            _ => WatermarkOptions::default(),
+        };
+        let store = connect(&databases, declaration).with_watermarks(options.host(disk.clone()));
+        let strict = open_sequence(&store, "strict").await.unwrap();
+        strict.next_id().await.unwrap();
+        rest(&store).await;
+
+        disk.syncs.store(0, Ordering::Relaxed);
+        assert_eq!(cost(&databases, async { strict.next_id().await.unwrap() }).await, expected);
+        assert_eq!(disk.syncs.load(Ordering::Relaxed), 1);
     }
 }
 
@@ -85,7 +154,7 @@ async fn a_new_process_reads_little_before_its_first_range() {
         sleep(Duration::from_secs(5)).await;
         found.push(cost(&databases, first_range()).await);
     }
-    assert_eq!(found, [(11, [16, 15]), (9, [15, 0]), (9, [15, 0])]);
+    assert_eq!(found, [(11, [16, 15]), (8, [15, 0]), (8, [15, 0])]);
 }
 
 #[tokio::test(start_paused = true)]

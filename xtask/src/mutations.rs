@@ -41,7 +41,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 201] = [
+const MUTATIONS: [(&str, CaughtBy); 203] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("ceiling-advance-before-sync", CaughtBy::RuleTests),
@@ -120,6 +120,7 @@ const MUTATIONS: [(&str, CaughtBy); 201] = [
     ("durable-moves-backward", CaughtBy::RollbackSimulation),
     ("durable-read-after-row", CaughtBy::RollbackSimulation),
     ("durable-write-failure-ignored", CaughtBy::RuleTests),
+    ("early-raise-failure-ignored", CaughtBy::RuleTests),
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("follower-stays-stopped", CaughtBy::RuleTests),
@@ -183,6 +184,7 @@ const MUTATIONS: [(&str, CaughtBy); 201] = [
     ("partial-row-adopted", CaughtBy::RuleTests),
     ("pass-recorded-early", CaughtBy::RuleTests),
     ("pass-unawaited", CaughtBy::RuleTests),
+    ("quorum-confirms-any-row", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),
     ("reconcile-omits-drop", CaughtBy::ClaimSimulation),
     ("reconcile-omits-keys", CaughtBy::ClaimSimulation),

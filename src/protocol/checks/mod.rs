@@ -33,7 +33,7 @@ use super::protection::{Gate, Ownership, Preparation, Unprotected};
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::evidence::{Declaration, Urgency, Verdict, WatermarkReport};
-use crate::runtime::{BoxFuture, boxed};
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
@@ -44,6 +44,14 @@ pub(super) enum Purpose {
     Reserve,
     /// No ID is issued, so a rolled-back row may be moved. That is how it is recovered.
     Advance,
+}
+
+/// The result of raising the watermarks beside the read that confirms a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EarlyRaise {
+    NotSent,
+    Failed,
+    Done,
 }
 
 /// One move of a row, with the gate of the protection that its latest attempt has obeyed (S32).
@@ -95,9 +103,21 @@ impl<'a> Move<'a> {
         self.gate.room(row)
     }
 
-    /// Runs the steps beside the read that confirms the applied write of `new`.
-    pub(super) fn while_confirming(&self, new: Row, deadline: Instant) -> BoxFuture<'_, ()> {
-        self.gate.while_confirming(&self.checks, new, deadline)
+    /// Tries once to raise the watermarks to the applied write of `new`, beside the read that
+    /// confirms it. The row has had that state, whatever the read shows (S18).
+    #[boxed]
+    pub(super) async fn raise_early(&self, new: Row, deadline: Instant) -> EarlyRaise {
+        let protocol = self.checks.protocol;
+        // A key's insert also succeeds in recreated tables, which only its parent row shows (S22).
+        let is_allowed = self.purpose == Purpose::Reserve && protocol.parent.is_none();
+
+        if let Some(urgency) = self.gate.early_urgency().filter(|_| is_allowed)
+            && self.checks.confirm_declaration(deadline).await.unwrap_or(false)
+        {
+            let raised = protocol.send_raise(&new, urgency, deadline).await;
+            return if raised.is_ok() { EarlyRaise::Done } else { EarlyRaise::Failed };
+        }
+        EarlyRaise::NotSent
     }
 
     /// Runs the steps after a confirmed write from `old` to `new`, which decide whether its IDs may
@@ -107,13 +127,14 @@ impl<'a> Move<'a> {
         &self,
         old: &Row,
         new: &Row,
+        early: EarlyRaise,
         deadline: Instant,
     ) -> Result<Ownership, Error> {
         if self.purpose == Purpose::Advance {
             self.checks.protocol.raise_watermarks(new, deadline).await?;
             return Ok(Ownership::Owned);
         }
-        self.gate.after_write(&self.checks, old, new, deadline).await
+        self.gate.after_write(&self.checks, old, new, early, deadline).await
     }
 }
 
@@ -225,6 +246,27 @@ impl Checks<'_> {
             return ahead;
         }
         row
+    }
+
+    /// Raises the watermarks to the confirmed row `new`, unless that was done `early`. No ID may be
+    /// in use without evidence of it, so a failure burns the range (S18).
+    pub(crate) async fn finish_raise(
+        &self,
+        new: &Row,
+        urgency: Urgency,
+        early: EarlyRaise,
+        deadline: Instant,
+    ) -> Result<Ownership, Error> {
+        if !self.confirm_declaration(deadline).await? {
+            return Ok(Ownership::Burned);
+        }
+        match early {
+            EarlyRaise::NotSent => self.protocol.raise_at(urgency, new, deadline).await?,
+            // This raise must not be deferred on account of the one that has just failed.
+            EarlyRaise::Failed => self.protocol.raise_at(Urgency::Immediate, new, deadline).await?,
+            EarlyRaise::Done => {}
+        }
+        Ok(Ownership::Owned)
     }
 
     /// Returns whether the store still has the protection that the attempt has obeyed. An operator

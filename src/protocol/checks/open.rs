@@ -4,8 +4,8 @@
 //! start together would make each other time out. A quorum read takes no part in Paxos. It may miss
 //! a write that is still in progress, but it only shows states that the row has had.
 //!
-//! That suffices to open a sequence, because the first reservation is conditional on the row and
-//! confirms it serially. It does not suffice to stop, repair or create one.
+//! That suffices to open a sequence, because the first reservation is conditional on the row.
+//! It does not suffice to stop, repair or create one.
 
 use futures_util::future::try_join;
 use tokio::time::Instant;

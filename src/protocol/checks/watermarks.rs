@@ -155,7 +155,7 @@ impl Protocol {
         raised.map_err(Error::after_change)
     }
 
-    fn send_raise<'a>(
+    pub(super) fn send_raise<'a>(
         &'a self,
         row: &'a Row,
         urgency: Urgency,

@@ -68,8 +68,8 @@ impl PerKeySequence {
 
     /// Returns the next number for `key`.
     ///
-    /// This takes one conditional write and one serial read, which concurrent callers of the key
-    /// share, and one quorum read, which all keys share. The key's durable watermarks are read
+    /// This takes one conditional write and one read, which concurrent callers of the key share,
+    /// and one read of the sequence's own row, which all keys share. The key's durable watermarks are read
     /// before the write and raised after it. With a watermark store, one claim replaces both.
     ///
     /// # Errors
@@ -208,7 +208,7 @@ impl PerKeySequence {
     ) -> Result<Arc<Generator>, Error> {
         let began = self.0.recorder.now();
         let mut protocol = Protocol::for_key(parent, key)?;
-        let (row, _) = protocol.read_key(deadline).await?;
+        let row = protocol.open_key(deadline).await?;
         protocol.start_history(&self.0.recorder, &row, began);
 
         let generator = Generator::new(protocol, self.0.policy.clone(), &row);

@@ -1,6 +1,7 @@
 //! Real clients on simulated replicas that lag, lose columns or are restored (S10, S37 to S41).
 
 mod cluster;
+mod confirmation;
 mod copies;
 mod declaration;
 mod lagging;

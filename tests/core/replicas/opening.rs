@@ -1,6 +1,6 @@
 //! Quorum reads open a healthy sequence, and no other (S40).
 
-use lamport_seq::__private::open_sequence;
+use lamport_seq::__private::{open_per_key, open_sequence};
 use lamport_seq::StopCause;
 use test_support::outage::Databases;
 use test_support::{assert_matches, stop_cause};
@@ -23,12 +23,12 @@ async fn serial_reads_of_command(cluster: &Cluster, store: StoreHandle) -> u32 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s40_a_new_client_reads_serially_only_to_confirm_its_write() {
+async fn s7_s40_a_new_client_needs_no_serial_read() {
     let cluster = Cluster::start().await;
-    assert_eq!(serial_reads_of_command(&cluster, cluster.connect()).await, 1);
+    assert_eq!(serial_reads_of_command(&cluster, cluster.connect()).await, 0);
 
     let connect = with_watermark_store(&cluster).await;
-    assert_eq!(serial_reads_of_command(&cluster, connect()).await, 1);
+    assert_eq!(serial_reads_of_command(&cluster, connect()).await, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -77,5 +77,19 @@ async fn s33_a_reservation_below_the_ceiling_takes_three_round_trips() {
         let began = tokio::time::Instant::now();
         reserve(&orders).await.unwrap();
         assert!(began.elapsed() <= 3 * round_trip, "{:?} after {pause} ms", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s40_a_key_needs_no_serial_read_whether_or_not_it_has_a_row() {
+    let cluster = Cluster::start().await;
+    let connect = with_watermark_store(&cluster).await;
+    Catalog::new(&connect()).create_per_key("tickets", Definition::default()).await.unwrap();
+
+    for expected in [1, 2] {
+        let tickets = open_per_key(&connect(), "tickets").await.unwrap();
+        cluster.state().serial_reads = 0;
+        assert_eq!(tickets.next_id("acme").await.unwrap(), expected);
+        assert_eq!(cluster.state().serial_reads, 0);
     }
 }

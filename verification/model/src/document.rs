@@ -4,7 +4,8 @@ use crate::ceiling::{commands, conversion, late_start, replicas};
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
 use crate::{
-    absence, changes, claims, crash, inbound, keys, lease, moves, ring, rollback, sequence,
+    absence, changes, claims, confirmation, crash, inbound, keys, lease, moves, ring, rollback,
+    sequence,
 };
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
@@ -19,6 +20,8 @@ pub fn render() -> Result<String, &'static str> {
     sections(crash::SUITE.sections, &mut parts)?;
     parts.push(include_str!("ring/preface.md").to_owned());
     sections(ring::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("confirmation/preface.md").to_owned());
+    sections(confirmation::SUITE.sections, &mut parts)?;
     parts.push(include_str!("absence/preface.md").to_owned());
     sections(absence::SUITE.sections, &mut parts)?;
     parts.push(include_str!("inbound/preface.md").to_owned());

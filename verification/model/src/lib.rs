@@ -1,7 +1,8 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`ring`], [`absence`], [`inbound`],
-//! [`ceiling`], [`moves`], [`claims`], [`changes`] and [`lease`] models are explored exhaustively.
+//! The [`sequence`], [`confirmation`], [`rollback`], [`keys`], [`crash`], [`ring`], [`absence`],
+//! [`inbound`], [`ceiling`], [`moves`], [`claims`], [`changes`] and [`lease`] models are explored
+//! exhaustively.
 //!
 //! The [`checker`] verifies their invariants under the rules of
 //! `docs/design.md`, then breaks each rule in turn and finds the shortest counterexample. The
@@ -25,6 +26,7 @@ pub mod ceiling;
 pub mod changes;
 pub mod checker;
 pub mod claims;
+pub mod confirmation;
 pub mod crash;
 pub mod document;
 pub mod inbound;

@@ -9,8 +9,8 @@ use lamport_seq_model::ceiling::{commands, conversion, late_start, replicas};
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
 use lamport_seq_model::{
-    absence, changes, claims, crash, document, inbound, keys, lease, moves, ring, rollback,
-    sequence,
+    absence, changes, claims, confirmation, crash, document, inbound, keys, lease, moves, ring,
+    rollback, sequence,
 };
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
@@ -86,6 +86,7 @@ fn run_crashes(args: &Args) -> Vec<bool> {
     [
         run(&crash::SUITE, args),
         run(&ring::SUITE, args),
+        run(&confirmation::SUITE, args),
         run(&absence::SUITE, args),
         run(&inbound::SUITE, args),
         run(&replicas::SUITE, args),

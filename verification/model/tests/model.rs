@@ -9,7 +9,8 @@ use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
 use lamport_seq_model::{
-    absence, changes, claims, crash, document, inbound, keys, moves, ring, rollback, sequence,
+    absence, changes, claims, confirmation, crash, document, inbound, keys, moves, ring, rollback,
+    sequence,
 };
 
 fn assert_passes((report, passed): (String, bool)) {
@@ -141,6 +142,12 @@ fn observations_of_a_silent_node_hold_and_need_each_rule() {
 }
 
 #[test]
+fn a_quorum_read_confirms_a_write_beside_a_suspect_or_a_new_node() {
+    assert_holds(&confirmation::SUITE);
+    assert_flaws_are_needed(&confirmation::SUITE);
+}
+
+#[test]
 fn ceiling_properties_hold() {
     assert_holds(&replicas::SUITE);
     assert_holds(&late_start::SUITE);
@@ -228,6 +235,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&ring::SUITE),
         names(&absence::SUITE),
         names(&inbound::SUITE),
+        names(&confirmation::SUITE),
         names(&replicas::SUITE),
         names(&late_start::SUITE),
         names(&commands::SUITE),
@@ -277,6 +285,7 @@ fn the_design_links_to_every_case() {
         names(&ring::SUITE).0,
         names(&absence::SUITE).0,
         names(&inbound::SUITE).0,
+        names(&confirmation::SUITE).0,
         names(&replicas::SUITE).0,
         names(&late_start::SUITE).0,
         names(&commands::SUITE).0,

@@ -191,7 +191,7 @@ pub(super) const REQUIRED: [Case<Setup>; 22] = [
     Case {
         name: "plain-confirmation",
         rule: "S8",
-        description: "the verification read goes to one replica instead of using `SERIAL`",
+        description: "a client stops because of what one replica shows after its write",
         rules: Rules { verification_read: VerificationRead::OneReplica, ..RULES },
         setup: Setup::processes(2, 2),
         outcome: Outcome::Violates(HEALTHY),
