@@ -71,6 +71,12 @@ impl InputKind {
 }
 
 impl<I: Input> RecoveryRun<I> {
+    /// Returns the options with which earlier runs have supplied input for unfinished sequences.
+    pub fn earlier_options(&self) -> Vec<&'static str> {
+        let kinds: InputKinds = self.facts.earlier_inputs.values().flatten().copied().collect();
+        kinds.into_iter().map(InputKind::options).collect()
+    }
+
     /// Adds this run's inputs to those in the journal, for each sequence that is in doubt.
     pub(super) async fn record_inputs(&mut self) -> Result<(), Error> {
         let Self { catalog, facts, decision: Decision { sequences, .. }, .. } = self;

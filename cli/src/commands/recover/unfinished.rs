@@ -60,6 +60,13 @@ impl Run<'_> {
                  has not, leave out --continue if you need a further recovery"
             ),
         };
+        // The journal has only the kinds of an earlier run's input, so no command can include it.
+        let earlier = self.recovery.earlier_options();
+        if self.recovery.needs_choice() && !earlier.is_empty() {
+            let options = earlier.join(", ");
+            choices =
+                format!("{choices}. Also pass these options of that recovery again: {options}");
+        }
         if !self.args.execute {
             choices.push_str(". Add --execute to apply a plan");
         }

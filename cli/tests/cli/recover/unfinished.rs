@@ -130,6 +130,7 @@ fn later_run_needs_the_margin_and_the_last_id_of_an_earlier_one() {
     let above = "--above 9000000000000000000";
     let run = "recover orders --incomplete --execute";
     env.fails(1, "pass --yes", &words(&format!("{run} {margin} {above}")));
+    env.fails(1, "of that recovery again: --above or --migration, --margin", &["recover"]);
 
     let run = continuing(&env, run);
     env.fails(1, "earlier run had --margin", &words(&format!("{run} --above 900")));
