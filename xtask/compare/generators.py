@@ -9,7 +9,9 @@ from processes import output, redis
 from rounds import Round, compare
 
 JAVA_BENCH = Path(__file__).resolve().parents[2] / "clients/java/bench"
-BLOCK_SIZES = (1_000, 1_000_000)
+# The fixed block sizes.
+SMALL = 1_000
+LARGE = 1_000_000
 
 
 def run(options: Namespace) -> None:
@@ -17,13 +19,14 @@ def run(options: Namespace) -> None:
     with redis() as port:
         ours = partial(lamport_seq, options)
         theirs = partial(cosid, options, class_path, port)
+        # The ratios refer to the first contender, which is CosId's fastest.
         contenders = {
-            "lamport-seq, default blocks": ours,
-            "CosId SegmentChainId": partial(theirs, "SegmentChainId", BLOCK_SIZES[0]),
+            f"CosId SegmentId, blocks of {LARGE:,}": partial(theirs, "SegmentId", LARGE),
+            "next_id(), default blocks": partial(ours, "--mode=buffered"),
+            "local(), default blocks": partial(ours, "--mode=local"),
+            "CosId SegmentChainId": partial(theirs, "SegmentChainId", SMALL),
+            f"next_id(), blocks of {SMALL:,}": partial(ours, "--mode=buffered", f"--block={SMALL}"),
         }
-        for size in BLOCK_SIZES:
-            contenders[f"lamport-seq, blocks of {size:,}"] = partial(ours, f"--block={size}")
-            contenders[f"CosId SegmentId, blocks of {size:,}"] = partial(theirs, "SegmentId", size)
         compare("Generator", contenders, options.rounds)
 
 
@@ -34,7 +37,7 @@ def build(lseq: Path) -> str:
 
 
 def lamport_seq(options: Namespace, *flags: str) -> Round:
-    bench = [options.lseq, "bench", "--json", "--mode=buffered", "--repeat=1"]
+    bench = [options.lseq, "bench", "--json", "--repeat=1", f"--warm-up={options.warm_up}s"]
     row = json.loads(output(*bench, f"--duration={options.duration}s", *flags))
     return Round(row["ids_per_second"], round(row["reservations_per_second"] * options.duration))
 
