@@ -1,7 +1,7 @@
 //! Lets the store's protection take part in a command's operation (S25, S32, S36).
 //!
-//! An operation *enters* before its writes, to wait for any recovery that is due after a crash. It
-//! *leaves* afterward, to wait until its own writes would survive the next one.
+//! An operation enters before its writes, to wait for any recovery that is due after a crash. It
+//! leaves afterward, to wait until its own writes would survive the next one.
 
 use std::time::Duration;
 

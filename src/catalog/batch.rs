@@ -1,9 +1,9 @@
 //! Runs one job for each of many sequences, with a limit on the requests in flight.
 //!
-//! A job needs one of a few *slots* to start. It gives the slot up when it ends, or when it begins
-//! to wait for the cluster's disks. The waits of all jobs therefore overlap, and take about as long
-//! as one. The steps of each job keep their order, so a safety rule that orders the steps of
-//! different sequences needs a batch for each step.
+//! A job needs one of a few slots to start. It gives the slot up when it ends, or when it begins to
+//! wait for the cluster's disks. The waits of all jobs therefore overlap, and take about as long as
+//! one. The steps of each job keep their order, so a safety rule that orders the steps of different
+//! sequences needs a batch for each step.
 
 use std::any::Any;
 use std::sync::{Arc, Mutex};

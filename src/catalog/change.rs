@@ -1,8 +1,6 @@
 //! Advances a sequence, after raising its ceiling if it has one (S33).
 //!
-//! An advance sets a *floor*, beyond which all later IDs lie, and tells the *followers*: running
-//! clients that may have earlier IDs buffered. A sequence's *position* is its row together with the
-//! *evidence*, its watermarks and journal entries. `catalog/mod.rs` defines the other terms.
+//! An advance also sets a floor and tells the followers, which may have earlier IDs buffered (S20).
 
 use super::admission::Admission;
 use super::columns::{self, NewSequence};

@@ -1,10 +1,9 @@
 //! Drops a sequence, first in the journal and then in its row, so that the drop survives lost
 //! writes (S27).
 //!
-//! The *journal* keeps operators' decisions outside the row, beside the watermarks. A dropped row
-//! is not deleted, but *flagged* as `retired`. A *move* to another store also drops the sequence
-//! here. A *clone* is a copy of the store with the same names, whose entries can look like this
-//! store's. `catalog/mod.rs` defines the other terms.
+//! A dropped row is not deleted, but flagged as `retired`. A move to another store also drops the
+//! sequence here. A clone of the store has the same names, so its entries can look like this
+//! store's.
 
 use uuid::Uuid;
 

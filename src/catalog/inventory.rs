@@ -1,8 +1,5 @@
 //! Lists the sequences of a store, including those that have lost their row, their creation record
 //! or both (S6).
-//!
-//! A *creation record* proves that a sequence exists even if its row is lost. It holds the
-//! sequence's *identity*, the UUID that is also in the row's `created` column.
 
 use std::collections::BTreeSet;
 

@@ -3,14 +3,9 @@
 //! A public method of [`Catalog`] converts its name, and calls a function of a submodule. These
 //! functions, like those of `recovery`, reach the store through `requests.rs`.
 //!
-//! These terms recur, in addition to those of `evidence/mod.rs`:
-//!
-//! - A sequence's *identity* is the UUID in its row's `created` column. Its *creation record* keeps
-//!   that UUID outside the row, so that a lost row is not mistaken for a new sequence.
-//! - A *drop* keeps the row and flags it as `retired`. A *revival* returns it to service with a new
-//!   identity. For example, a sequence that was dropped at 500 continues with 501 or later.
-//! - A *move* drops the sequences in one store and revives them in another, the *target*.
-//! - A *notice* asks *followers*, the running clients that watch for changes, to check a sequence.
+//! A drop keeps the row and flags it as `retired`. A revival returns it to service with a new
+//! identity, so a sequence that was dropped at 500 continues with 501 or later. A move drops the
+//! sequences in one store and revives them in another.
 
 pub(crate) mod admission;
 pub(crate) mod alter;

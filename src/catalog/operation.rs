@@ -1,9 +1,6 @@
 //! Administrative operations on one sequence, built on the reservation protocol.
 //!
-//! A sequence's *identity* is a UUID that both its row (`created`) and its separate *creation
-//! record* (`creation`) hold. Recreating a sequence gives it a new one. A *retired* row is that of
-//! a dropped sequence, and the *journal* records that drop outside the row. `catalog/mod.rs`
-//! defines the other terms.
+//! `created` is the identity in a sequence's row, and `creation` is the one in its creation record.
 
 use std::sync::Arc;
 

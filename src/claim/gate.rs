@@ -1,8 +1,7 @@
 //! The steps around each write of a reservation. `mod.rs` explains why they prevent a duplicate.
 //!
-//! The claim *after* the write is what excludes overlapping ranges. The steps before the write
-//! enforce stops, read the *decisions* (journal entries such as a drop), and avoid gaps and futile
-//! writes.
+//! The claim after the write is what excludes overlapping ranges. The steps before the write
+//! enforce stops, read the journal, and avoid gaps and futile writes.
 
 use tokio::time::Instant;
 

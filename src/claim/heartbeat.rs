@@ -1,9 +1,8 @@
 //! The heartbeat, which shows whether a reservation would succeed. It also notices that the store
 //! or its declared watermark store has lost writes, even if no client uses what was lost (S31).
 //!
-//! A *heartbeat* is a journal entry that a client regularly writes to both databases, and expects
-//! to find again. A *comparison* gives each database what only the other has. Clients agree on who
-//! runs it through one further entry (see `comparisons/standing.rs`).
+//! If a heartbeat disappears, that database may have lost writes, and the two must be reconciled.
+//! Clients agree on who does that through one further entry (see `comparisons/standing.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;

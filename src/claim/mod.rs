@@ -1,6 +1,6 @@
 //! The protection `independent`: a client must also win each range in a second database.
 //!
-//! That database, the *watermark store*, keeps the end of the last claimed range of each row.
+//! The watermark store keeps the end of the last claimed range of each row.
 //!
 //! # One loss, in order
 //!

@@ -1,9 +1,7 @@
 //! Gives the store and its declared watermark store whatever only the other one has, including
 //! the sequences and keys that nobody uses (S30, S31).
 //!
-//! A row that is behind its watermark is *repaired*: it moves up to the watermark. A row that is
-//! ahead is *unrecorded*, and its watermark is raised. A *claim* is the write with which a client
-//! records its own reservation in the watermark store.
+//! A row that is behind its watermark is repaired. If a row is ahead, its watermark is raised.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};

@@ -4,10 +4,7 @@
 //! repair returns `None`, the caller goes on to the checks that stop the sequence. This file reads
 //! and writes, and `evidence/goal.rs` plans.
 //!
-//! The *goal* is the row as the *evidence*, its watermarks and journal entries, says it should be.
-//! A repair also restores the *creation record*, the separate copy of the UUID that is the
-//! sequence's *identity*. For a key, the *root* is its whole sequence. `protocol/mod.rs` defines
-//! the other terms.
+//! A repair also restores the creation record.
 
 use tokio::time::Instant;
 use uuid::Uuid;

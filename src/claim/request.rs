@@ -1,14 +1,10 @@
 //! Claims in the watermark store of a store that has declared it (S29).
 //!
-//! A claim's condition tests one watermark: that of the row's *lineage*, which is its identity in
-//! one instance of the store. It cannot exclude a client that uses a recreated sequence or
-//! recreated tables, or an operator who is dropping the sequence. So each of them first writes, and
-//! then reads what the others write. Of two that overlap, at least one therefore sees the other,
-//! and a client that does so burns its range.
-//!
-//! An *instance* is one set of the store's tables, and a *scope* is the name under which a group of
-//! watermarks or journal entries is kept. To *burn* a range is to leave it unused.
-//! `evidence/mod.rs` defines the other terms.
+//! A claim's condition tests one watermark: that of the row's identity in the current store
+//! instance. It cannot exclude a client that uses a recreated sequence or recreated tables, or an
+//! operator who is dropping the sequence. So each of them first writes, and then reads what the
+//! others write. Of two that overlap, at least one therefore sees the other, and a client that does
+//! so burns its range.
 
 use std::time::Duration;
 
@@ -48,7 +44,7 @@ struct Reads<'a> {
 
 impl<'a> Reads<'a> {
     /// Lists what a client must read after its claim, because the claim's condition cannot test it:
-    /// whether the sequence was dropped or stopped, and how far it has got in other *instances* of
+    /// whether the sequence was dropped or stopped, and how far it has got in other instances of
     /// the store, such as the tables from before a restore.
     fn plan(
         location: &Location,
@@ -161,10 +157,10 @@ pub(super) async fn claim(
         _ => return Ok(Ownership::Burned),
     };
 
-    // The claim is committed, but its condition has tested only one *lineage*: this identity of
-    // the sequence in these tables. The reads after the commit show whether a client of a
-    // recreated sequence or of other tables may have the same IDs, or whether the sequence was
-    // dropped or stopped meanwhile.
+    // The claim is committed, but its condition has tested only the watermark for this identity of
+    // the sequence in these tables. The reads after the commit show whether a client of a recreated
+    // sequence or of other tables may have the same IDs, or whether the sequence was dropped or
+    // stopped meanwhile.
     let rivals = if parent.is_some() { &found.key_elsewhere } else { &found.sequence };
     let is_taken_in_other_lineage = rivals
         .iter()

@@ -1,8 +1,8 @@
 //! Decides whether a pass that was made while a node was down counts for its next start (S38).
 //!
 //! Such a pass leaves every write on a quorum of the other replicas, and so do all later writes.
-//! The node then loses nothing that matters, unless it has served in between and crashed again.
-//! No poll would show that, so a client *probes* whether the cluster still regards it as down.
+//! The node then loses nothing that matters, unless it has served in between and crashed again. No
+//! poll would show that, so a client probes whether the cluster still regards it as down.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

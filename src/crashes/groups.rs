@@ -1,7 +1,4 @@
 //! Says how many nodes must be down together to lose a write, and whose rows that affects (S24).
-//!
-//! A *group* is a set of nodes that share rows. Its *limit* is the number of them that count as a
-//! possible loss if they were down together.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -26,6 +23,7 @@ pub(crate) enum Extent {
 /// Nodes that share rows.
 pub(crate) struct Group<'a> {
     pub(crate) nodes: Cow<'a, BTreeSet<Uuid>>,
+    /// How many of them count as a possible loss if they were down together.
     pub(crate) limit: usize,
     /// How many restarts count as a possible loss beside any node that is down.
     pub(crate) overlap: usize,

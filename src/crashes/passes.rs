@@ -1,8 +1,7 @@
 //! Decides which passes are due, and which starts a finished one has dealt with (S38).
 //!
-//! A *pass* reads the rows of some nodes from all replicas, which gives those nodes the writes that
-//! they have lost. While a node is down, it reads them from a quorum of the others instead. It
-//! relies on the *steady* replicas: those that have run throughout.
+//! A pass gives nodes the writes that they have lost, and relies on the replicas that have run
+//! throughout. While a node is down, it reads from a quorum of the others instead of all replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,9 +1,8 @@
 //! Decides from the start times of the nodes which rows may have lost writes (S24). Performs
 //! no I/O.
 //!
-//! A node's status says when it `started`. A node that does not respond to a poll is *silent*, and
-//! has no status in it. Rows are *unwatched* while silent nodes may hide a further loss of their
-//! writes.
+//! A node's status says when it `started`. A silent node has no status in a poll, and may hide a
+//! further loss of writes.
 //!
 //! A loss makes sequences skip for all clients, and a silent node may only be out of this client's
 //! reach. Such a node therefore leaves rows unwatched, which holds back only this client, for as

@@ -1,8 +1,8 @@
 //! Decides what it means if too many nodes of a group do not respond to a poll (S24).
 //!
-//! Such nodes are *hidden*: they may have crashed together, and already serve as replicas again,
-//! because a node does that before it responds to clients. Their rows therefore wait, normally
-//! until the nodes report their start times.
+//! Such nodes may have crashed together, and already serve as replicas again, because a node does
+//! that before it responds to clients. Their rows therefore wait, normally until the nodes report
+//! their start times.
 //!
 //! Waiting would be an outage for rows that still have a quorum. Once the cluster has confirmed that
 //! the hidden nodes are down, they count as a possible loss instead, and those rows skip.

@@ -1,9 +1,9 @@
 //! The starts of nodes that have not been dealt with, and the possible losses among them (S24).
 //!
 //! A node that has started may lack writes, which the other replicas of a row normally still have.
-//! The start is *open* until a *pass* has copied them back (S38), or the rows have had to skip. It
-//! becomes a possible loss if too many of its *partners*, the other nodes of one of its groups, are
-//! down or have open starts too.
+//! The start stays open until a pass has copied them back (S38), or the rows have had to skip. It
+//! becomes a possible loss if too many of the other nodes in one of its groups are down or have
+//! open starts too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +16,7 @@ use crate::store::{Nodes, Rows};
 /// What a start means for the rows of one group.
 #[derive(Debug)]
 struct Risk {
+    /// The other nodes of the group.
     partners: BTreeSet<Uuid>,
     /// How many partners must be down too to reach the group's limit.
     needed: usize,

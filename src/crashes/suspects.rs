@@ -1,8 +1,7 @@
 //! Says which replicas an attempt must hear from, and whether it may have spanned a restart (S42).
 //!
-//! A replica is *suspect* if it may lack a write that it has acknowledged: it is silent, and so may
-//! have restarted unseen, or its start is open. If another replica has missed that write, these two
-//! form a quorum without it.
+//! A silent replica may have restarted unseen, and so is suspect like one with an open start. If it
+//! has lost a write that another replica has missed, these two form a quorum without that write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,8 +1,4 @@
 //! Stops: permanent failures of a sequence on one store handle (S5).
-//!
-//! A client *stops* a sequence when its next IDs could be duplicates, for example because the row
-//! has lost writes. A *retired* sequence is one that was dropped, and a *plain write* is a write to
-//! the row without a condition.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,8 +1,7 @@
 //! The protection that an operator has chosen for a store, and that all of its clients obey (S32).
 //!
-//! That choice is the *declaration*. It is a journal entry, with copies in the *locations* that
-//! keep watermarks: the store, the client's host and any watermark store. `evidence/mod.rs` defines
-//! the other terms.
+//! The declaration is a journal entry, with copies in the store, on the client's host and in any
+//! watermark store.
 
 use std::time::Duration;
 
@@ -245,7 +244,7 @@ impl<'a> Journal<'a> {
         let previous_access = lock(declared).passed.map(|check| check.access);
         let mut access = previous_access.map_or(wanted, |previous| previous.max(wanted));
 
-        // A store without a declaration can still require a watermark store, by a *registration*.
+        // A store without a declaration can still require a watermark store, by a registration.
         // That binds only the clients that start after it, so a repeated check does not read it.
         let is_first = previous_access != Some(access);
         let name = &Kind::Registration.name();

@@ -3,10 +3,6 @@
 //! [`Repair`] derives from the evidence what a row must show, and [`RepairWrite`] chooses the
 //! writes that lead there. Clients, servers and `lseq init` take the result as it is. `lseq
 //! recover` adds the operator's evidence and a margin.
-//!
-//! A sequence's *identity* is the UUID in its row's `created` column, of which the *creation
-//! record* is a separate copy. A *revival* returns a dropped sequence to service. `evidence/mod.rs`
-//! defines the other terms.
 
 use uuid::Uuid;
 
@@ -121,7 +117,7 @@ impl RepairWrite {
     /// Returns the next write that brings `row` and its `creation` record to `goal`. It never moves
     /// a row backward or narrows its bounds, and only a revival changes its identity.
     ///
-    /// Returns `None` if no write is needed. A *retired* row is that of a dropped sequence.
+    /// Returns `None` if no write is needed.
     pub(crate) fn toward(goal: Row, row: Option<Row>, creation: Option<Uuid>) -> Option<Self> {
         if let Some(row) = row
             && let Some(created) = goal.created

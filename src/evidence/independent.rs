@@ -1,7 +1,6 @@
 //! The requests that go to the watermark store alone, such as those of a reconciliation (S31).
 //!
-//! Watermarks are kept under a name, their *scope*, which for keys also depends on the *instance*:
-//! the set of tables that the store had at the time. `mod.rs` defines the other terms.
+//! The scope of a key's watermark also depends on the store instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,6 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 //!
-//! A *location* keeps watermarks: the store's own table, a directory on this host, or the watermark
-//! store, which identifiers call `independent`. A row is *claimed* once its writer has recorded it
-//! in a declared watermark store. Here, `identity` identifies the store and its current set of
-//! tables, or *instance*. `evidence/mod.rs` defines the other terms.
+//! Here, `identity` identifies the store and its current instance, not a sequence.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

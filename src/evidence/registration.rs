@@ -2,10 +2,10 @@
 //!
 //! A claim excludes only the clients that claim in the same place (S29). A store therefore names
 //! its watermark store with a random tag, which that database holds too. The first client to
-//! reserve adds its *scope* there, the name under which it keeps the store's watermarks.
+//! reserve adds its scope there.
 //!
-//! The tag is in the declaration, and in a second journal entry, the *registration*. A store that
-//! has only a registration still requires that database, until `lseq init` declares or removes it.
+//! The tag is in the declaration, and in the registration. A store that has only a registration
+//! still requires that database, until `lseq init` declares or removes it.
 
 use uuid::Uuid;
 

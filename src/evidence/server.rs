@@ -115,8 +115,8 @@ impl<'a> Journal<'a> {
     /// Like [`check_registered`](Self::check_registered), but also checks that this client reaches
     /// the same SQL server as the others, since claims in two copies would not exclude each other.
     ///
-    /// The store records the server in use. After a failover, a client that reserves *takes over*
-    /// by recording the server that it now reaches.
+    /// The store records the server in use. After a failover, a client that reserves takes over by
+    /// recording the server that it now reaches.
     #[boxed]
     pub(crate) async fn check_server(
         self,

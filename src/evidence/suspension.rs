@@ -1,8 +1,7 @@
 //! The writes that replace a store's declaration, of which only one operator's succeed (S34).
 //!
-//! The *declaration* is the journal entry with the store's protection, its `choice`. Several
-//! locations keep a copy, and the one with the latest time counts. While that is *suspended*, no
-//! client reserves. `evidence/mod.rs` defines the other terms.
+//! Several locations keep a copy of the declaration, and the one with the latest time counts. While
+//! that is suspended, no client reserves.
 
 use super::declaration::{Access, refused};
 use super::journal::Choice::Independent;

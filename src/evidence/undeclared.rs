@@ -1,8 +1,8 @@
 //! Keeps clients from reserving on a cluster that lacks a declaration (S32).
 //!
-//! The *declaration* is the journal entry with the protection that an operator has chosen. A store
-//! without it is either one for which nobody has chosen yet, or one that has lost it together with
-//! its sequences. The *note* in `lseq_meta` and the copy on a host tell the two apart.
+//! A store without a declaration is either one for which nobody has chosen yet, or one that has
+//! lost it together with its sequences. The protection's row in `lseq_meta` and the copy on a host
+//! tell the two apart.
 
 use super::Declaration;
 use super::declaration::refused;

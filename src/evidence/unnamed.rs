@@ -1,11 +1,10 @@
 //! Keeps the evidence that was recorded without the cluster's name.
 //!
 //! Releases up to 0.1.6 took that name from the driver, which leaves it empty after a failed read.
-//! They then used the *unnamed* scope `/KEYSPACE.counters` instead of `CLUSTER/KEYSPACE.counters`.
+//! They then used the unnamed scope `/KEYSPACE.counters` instead of `CLUSTER/KEYSPACE.counters`.
 //!
-//! A *scope* is the name under which a location keeps a store's watermarks. Two journal entries
-//! show which one is in use: the *registration*, which ties the store to a watermark store, and the
-//! *declaration* of its protection (`Kind::Protection`). `evidence/mod.rs` defines the other terms.
+//! Two journal entries show which scope is in use: the registration and the declaration
+//! (`Kind::Protection`).
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -104,7 +103,7 @@ impl Aliased {
     }
 
     /// Determines whether this location keeps the store's evidence under the scope with the
-    /// cluster's name, under the *unnamed* scope that releases up to 0.1.6 could use by mistake, or
+    /// cluster's name, under the unnamed scope that releases up to 0.1.6 could use by mistake, or
     /// under both.
     async fn find_usage(&self, store: &Identities, deadline: Instant) -> Result<Usage, StoreError> {
         let Identities { named, unnamed } = store;

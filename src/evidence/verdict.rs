@@ -7,7 +7,8 @@ use super::{Decisions, FoundWatermark};
 use crate::error::StopCause;
 use crate::store::Row;
 
-/// The result of comparing a row with the evidence.
+/// The result of comparing a row with the evidence. For example, if a restore sets a row back to
+/// 200 while a host has a watermark of 300, it is `Behind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict<'a> {
     /// The sequence may continue from its row, or be created if it has none.

@@ -22,7 +22,7 @@ use crate::values::Definition;
 ///
 /// Each event reaches `write(2)` before the call returns, so every issued ID is in the file even if
 /// the process is killed. This costs one system call, about a microsecond, per call that issues
-/// IDs. The file is not synced, so a *host* crash can truncate it.
+/// IDs. The file is not synced, so a host crash can truncate it.
 ///
 /// If a write fails, the recorder logs the error once and stops recording; see
 /// [`failure`](Self::failure). IDs are still issued, and the history up to that point is valid.

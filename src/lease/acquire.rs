@@ -1,7 +1,7 @@
 //! The acquisition loop, which polls held leases according to the caller's wait policy.
 //!
-//! The caller may accept any of several leases, the *candidates*. The *liveness* of each tracks
-//! whether its holder has shown signs of running, such as a renewal.
+//! The caller may accept any of several leases. For each, the loop tracks whether its holder has
+//! shown signs of running, such as a renewal.
 
 use std::time::Duration;
 

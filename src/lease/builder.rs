@@ -1,7 +1,6 @@
 //! Options for acquiring a lease.
 //!
-//! They yield a *contender*, which competes with other clients for the lease, and a *wait policy*,
-//! which says how long it keeps trying.
+//! They yield a `Contender`, and a `WaitPolicy` that says how long it keeps trying.
 
 use std::fmt;
 use std::future::IntoFuture;

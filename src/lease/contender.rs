@@ -1,7 +1,4 @@
 //! Reads a lease row, watches its holder, and takes the lease once it is free or expired.
-//!
-//! A *contender* is a client that wants the lease. A *grant* is one client's acquisition of a
-//! lease, which the row's fencing token and `node` identify.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
 //! Leases with fencing tokens, for mutual exclusion between clients.
 //!
 //! A lease row holds a `fencing_token`, the `node` that set it, a `renewal` UUID that changes with
-//! every write, and the TTL. To acquire a lease, a client:
+//! every write, and the TTL. A *grant* is one client's acquisition of the lease, which the token
+//! and `node` identify. To acquire a lease, a client:
 //!
 //! 1. Reads the row. If the lease is free, it skips to step 3.
 //! 2. Polls the row. If nothing changes for 1.1 times the TTL, the holder is presumed dead.

@@ -1,7 +1,4 @@
 //! Releases a lease on behalf of its holder or an operator.
-//!
-//! A *grant* is one client's acquisition of a lease, which the row's fencing token and `node`
-//! identify. A *contender* is a client that is waiting for the lease.
 
 use std::time::Duration;
 

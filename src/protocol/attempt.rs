@@ -3,9 +3,8 @@
 //! There are only two proofs (S1): an *applied* response or, after an unknown outcome, a serial
 //! read that shows the attempt's UUID and value. Without one, the range is never used.
 //!
-//! A *serial read* takes part in Paxos, so it is never stale. Under contention, clients write in
-//! *turns* (`turn.rs`). For a key, the client also confirms the *parent row*, which shows whether
-//! the whole sequence is still in service. `protocol/mod.rs` defines the other terms.
+//! Under contention, clients take turns to write (`turn.rs`). For a key, the client also confirms
+//! the parent row, which shows whether the whole sequence is still in service.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Sequence creation and lookup (S6).
 //!
-//! A creation takes two writes: first the *creation record*, which proves that the sequence exists
-//! even if its row is lost, and then the row. Both hold the same UUID, the sequence's *identity*.
+//! A creation takes two writes: first the creation record, so that a lost row is not mistaken for a
+//! new sequence, and then the row. Both hold the sequence's identity.
 
 use std::time::Duration;
 

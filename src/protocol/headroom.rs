@@ -1,7 +1,7 @@
 //! Decides how far ahead of its row a ceiling is kept, and who may use the IDs below it (S33).
 //! Performs no I/O.
 //!
-//! A larger *headroom* means fewer waits for the disks, but a larger gap after a crash. Uniqueness
+//! A larger headroom means fewer waits for the disks, but a larger gap after a crash. Uniqueness
 //! depends on one thing in this file: that a [`Room`] never holds an ID beyond its ceiling.
 
 use std::num::NonZeroU32;

@@ -1,11 +1,10 @@
 //! The additions to the reservation protocol for the keys of a per-key sequence (S21 to S23).
 //!
-//! A key is a strict sequence without a creation record. Its parent row has
-//! one, and is in the same table, so checking the parent reveals a truncated or replaced table.
+//! A key is a strict sequence without a creation record. Its parent row has one, and is in the same
+//! table, so checking the parent reveals a truncated or replaced table.
 //!
 //! A key's row shares the namespace of ordinary sequences, so one of those may have its name. With
-//! a declared watermark store, a client *claims* each range there after it has written the row.
-//! `protocol/mod.rs` defines the other terms.
+//! a declared watermark store, a client claims each range there after it has written the row.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

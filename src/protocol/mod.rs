@@ -9,10 +9,10 @@
 //! 4. If *applied*, read the row. If a quorum shows this attempt, or else a serial read shows it or
 //!    a later value, the client has won the range. The store's protection can still burn it.
 //! 5. If *not applied*, another client won the race. Retry from the row that it wrote.
-//! 6. If the outcome is *unknown*, read the row. The client has won only if the row shows this
-//!    exact attempt; a later value proves nothing. Otherwise abandon the attempt, which may still
-//!    be applied, and retry from the row just read. Under contention, this read also waits for a
-//!    turn, and is omitted if another client has written meanwhile.
+//! 6. If the outcome is unknown, read the row. The client has won only if the row shows this exact
+//!    attempt; a later value proves nothing. Otherwise abandon the attempt, which may still be
+//!    applied, and retry from the row just read. Under contention, this read also waits for a turn,
+//!    and is omitted if another client has written meanwhile.
 //!
 //! # Why no ID is issued twice
 //!
@@ -21,28 +21,23 @@
 //! begins where that one ends. A client uses a range only with proof that its own write was the
 //! one.
 //!
-//! That argument fails if the store *loses writes*, as in a crash or a restore: the row goes back,
+//! That argument fails if the store loses writes, as in a crash or a restore: the row goes back,
 //! and a second write from the same value succeeds. A client that notices this stops, but one that
-//! has just started cannot tell from the row. So the store's *protection* adds steps before and
-//! after the write (`protection.rs`). Each protection has a directory, whose `mod.rs` explains why
-//! its steps suffice:
+//! has just started cannot tell from the row. So the store's protection adds steps before and after
+//! the write (`protection.rs`). Each protection has a directory, whose `mod.rs` explains why its
+//! steps suffice:
 //!
 //! - `claim/`: the client must also win the range in a second database.
-//! - `skip/`: the row stays below a *ceiling* that is on disk, and skips to it after a crash.
+//! - `skip/`: the row stays below a ceiling that is on disk, and skips to it after a crash.
 //!
 //! With either, or with none, `checks/` compares the row with the evidence, and stops a sequence
 //! that has lost writes.
 //!
 //! # Terms
 //!
-//! - A row's *timestamp* is the pair of `value` and `node`, and has nothing to do with a clock.
-//! - A *serial read* takes part in Paxos, and so returns the current row. A *peek* is cheaper, but
-//!   may be stale.
-//! - To *burn* a range is to leave its IDs unused. That causes a gap, but never a duplicate.
-//! - A *stop* is a client's refusal to issue a sequence's IDs, because that may be unsafe.
-//! - A *repair* moves a row that has lost writes up to the watermark store, instead of stopping.
-//!
-//! `evidence/mod.rs` defines watermarks, the journal, claims, identities and parent rows.
+//! `docs/glossary.md` and `docs/design.md` define the terms that the source uses. A row's timestamp
+//! is the pair of `value` and `node`, and has nothing to do with a clock. A serial read takes part
+//! in Paxos, and so returns the current row. `Store::peek` is cheaper, but may be stale.
 //!
 //! # Rules
 //!

@@ -1,9 +1,9 @@
 //! Tells an adopted row from a partial one (S10).
 //!
-//! Both have a timestamp, but no identity or definition. An *adopted* row comes from another
-//! program's table, and increments by one. A *partial* row has lost its other columns: Paxos gives
-//! a new replica only those of the last commit, and so does a commit that follows a `TRUNCATE`.
-//! Taken for an adopted row, it would make a descending sequence run back through its IDs.
+//! Both have a timestamp, but no identity or definition. An adopted row increments by one. A
+//! partial row has lost its other columns: Paxos gives a new replica only those of the last commit,
+//! and so does a commit that follows a `TRUNCATE`. Taken for an adopted row, it would make a
+//! descending sequence run back through its IDs.
 
 use super::{Answer, IfDown, Protocol, Retry};
 use crate::error::{Error, StopCause, Suggestion};

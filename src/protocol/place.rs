@@ -1,6 +1,6 @@
 //! A client's place in the waiting list of a row.
 //!
-//! The client writes a *ticket* with its time of arrival, and waits until all earlier tickets have
+//! The client writes a `Ticket` with its time of arrival, and waits until all earlier tickets have
 //! expired. It renews its own while it waits, and ends it after its write. The tickets of clients
 //! that have died expire together, so any number of them causes one short delay. A busy client can
 //! stay at the front for several reservations (`kept_turn.rs`).

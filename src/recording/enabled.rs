@@ -45,7 +45,7 @@ struct First {
 impl SharedRecording {
     /// Records that an open call, started at `began`, found `value` in the row.
     ///
-    /// Each such call begins an *incarnation* in the history. The result records its later events,
+    /// Each such call begins an `Incarnation` in the history. The result records its later events,
     /// or nothing if the application has no recorder.
     pub(crate) fn start(
         &self,

@@ -5,15 +5,10 @@
 //!
 //! [`declare`] chooses a protection, with which clients recover by themselves.
 
-// The files here deal with one sequence, and `run/` with the whole store. They share these terms:
-//
-// - *Evidence* is anything outside a row that shows which IDs were reserved: watermarks,
-//   reservation records, the application's data, or a backup. It is *complete* if it shows every
-//   reservation.
-// - The *margin* is the number of IDs that a recovery leaves out beyond the evidence, to cover
-//   reservations that left none. With a row at 200, a watermark at 300 and a margin of 1,000, the
-//   row moves to 1,300.
-// - A sequence is *in doubt* if it may have lost writes that no evidence shows.
+// The files here deal with one sequence, and `run/` with the whole store. Their evidence consists
+// of watermarks, reservation records, the application's data and backups. The margin covers
+// reservations that left none: with a row at 200, a watermark at 300 and a margin of 1,000, the row
+// moves to 1,300.
 
 mod answers;
 pub(crate) mod apply;

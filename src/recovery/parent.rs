@@ -1,8 +1,7 @@
 //! Recognizes a per-key sequence and recovers its parent row.
 //!
-//! The *parent row* holds the definition that all keys share, and the sequence's *identity*, the
-//! UUID in `created`. A client that finds a key behind its watermark *marks* that row, which stops
-//! all keys until a recovery.
+//! A client that finds a key behind its watermark flags that row as stopped, which stops all keys
+//! until a recovery.
 
 use super::{Action, Concern, Evidence, KeyReport, Plan, Source, Target, apply, dropped};
 use crate::catalog::{Catalog, changed, moves};

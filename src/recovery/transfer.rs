@@ -10,9 +10,8 @@
 //!    new ones in the source.
 //! 5. Copy each final value and all keys, and revive the sequences that were in service.
 //!
-//! Both stores record the move in their *journal*, whose entries name the other store by a UUID,
-//! its *tag*. A move's entry is *open* until it has finished. A dropped row is `retired`, and a
-//! sequence is *live* if it was in service before the move.
+//! Both stores record the move in their journals, whose entries name the other store by a UUID in
+//! their `tag`. A move's entry stays open until it has finished.
 
 use uuid::Uuid;
 

@@ -1,6 +1,6 @@
 //! Concurrent calls that share reservations and still receive their IDs in order.
 //!
-//! A call that needs an ID *joins* a reservation, and its *place* in the queue remembers which. The
+//! A call that needs an ID joins a reservation, and its place in the queue remembers which. The
 //! reservation may end without an ID for that call, which is a `Shortfall`.
 
 use std::collections::VecDeque;

@@ -1,8 +1,7 @@
 //! The state shared by all clones of a [`Sequence`](crate::Sequence), and the checks that guard its
 //! buffer. See `refill.rs` for the slow path.
 //!
-//! A *stop* is the permanent refusal to issue IDs that may be unsafe. It *burns*, or discards,
-//! those in the buffer. `sequence/mod.rs` defines the other terms.
+//! A stop burns the IDs in the buffer.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -9,13 +9,8 @@
 //! 4. `block_size.rs` and `demand.rs` choose the size of the block.
 //! 5. `protocol/mod.rs` reserves the block with the store's conditional write, `swap`.
 //!
-//! These terms recur:
-//!
-//! - A *generator* is the state that the clones of a [`Sequence`] share, including their buffer.
-//! - A *prefetch* reserves the next block before the buffer is empty.
-//! - A *floor* is a value beyond which all later IDs must lie. To *burn* IDs is to discard them.
-//! - With skip-ahead, no ID is reserved beyond a *ceiling* that is on the cluster's disks. The
-//!   *room* is the IDs up to it. A larger reservation first raises the ceiling, and waits.
+//! A *prefetch* reserves the next block before the buffer is empty. With `skip-ahead`, a
+//! reservation that does not fit below the ceiling first raises it, and waits.
 
 mod block_size;
 mod buffer;

@@ -1,6 +1,6 @@
 //! Keeps enough IDs buffered for a long outage, whether or not anybody calls the generator.
 //!
-//! This *outage buffer* consists of ordinary blocks, so every safety rule applies to it. This file
+//! This outage buffer consists of ordinary blocks, so every safety rule applies to it. This file
 //! only decides when to reserve them, and how large they are.
 
 use std::ops::RangeInclusive;

@@ -3,9 +3,8 @@
 //! Callers that find the buffer empty join the prefetch in flight, or start a reservation if there
 //! is none. See `protocol/mod.rs` for the algorithm and its rules.
 //!
-//! A generator runs one reservation at a time. Its *permit* is the right to do so, and also tells
-//! how many IDs the callers are waiting for. The *tracker* measures how fast they take IDs.
-//! `sequence/mod.rs` defines the other terms.
+//! A generator runs one reservation at a time. The `Permit` for it also tells how many IDs the
+//! callers are waiting for.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

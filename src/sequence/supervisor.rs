@@ -1,9 +1,8 @@
 //! Keeps the sequences of a [`Client`](crate::Client) working after a recovery.
 //!
 //! A stopped generator never issues another ID (S5). Once the follower has accepted the recovery
-//! (S20), the supervisor opens a new one, and links it to the old one as its *successor*. All
-//! clones of the sequence then find it. A per-key sequence replaces its parent instead, at its next
-//! call.
+//! (S20), the supervisor opens a new one, and links it to the old one as its successor. All clones
+//! of the sequence then find it. A per-key sequence replaces its parent instead, at its next call.
 
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;

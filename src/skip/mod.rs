@@ -1,4 +1,4 @@
-//! The protection `skip-ahead`: no ID is issued beyond a *ceiling* that is on disk, and after a
+//! The protection `skip-ahead`: no ID is issued beyond a ceiling that is on disk, and after a
 //! possible loss of writes, the sequence continues from that ceiling.
 //!
 //! A node acknowledges a write before it is on disk, so a crash can set a row back, and no surviving
@@ -11,18 +11,18 @@
 //!    raises the ceiling (`renewal.rs`) and waits (`waits.rs`), while the other callers continue.
 //!    After a reservation, the client raises the ceiling if that is due (`pacing.rs`).
 //! 2. **A client notices that replicas were down together.** `watch.rs` polls the start times of
-//!    the nodes, and passes them to the *guard* (`guard/`), which lets `crate::crashes` judge
-//!    them. A possible loss ends the current *era* (S24).
+//!    the nodes, and passes them to the `Guard` (`guard/`), which lets `crate::crashes` judge them.
+//!    A possible loss ends the current `Era` (S24).
 //! 3. **Nobody reserves from the affected rows.** The guard admits neither a reservation
 //!    (`gate.rs`) nor a command's operation (`operation.rs`). A reservation that was in flight is
 //!    burned, because it may have started from the row that was set back. A client that finds a
 //!    row behind waits too, instead of stopping its sequence (`crash_recovery.rs`). Generators
 //!    continue to issue the IDs that they have already buffered.
 //! 4. **Some client moves each row past its ceiling** (S25, `worker/`). By 1, the row is then past
-//!    every issued ID. The client first records that *target* in the journal, so that all clients
+//!    every issued ID. The client first records that target in the journal, so that all clients
 //!    choose the same one, and raises the ceiling beyond it. When that is on disk, it moves the row
-//!    and *releases* the sequence in the guard. A notice makes running clients discard their
-//!    buffered IDs (S20), and the next reservation proceeds.
+//!    and releases the sequence in the guard. A notice makes running clients discard their buffered
+//!    IDs (S20), and the next reservation proceeds.
 //! 5. **The new start times are recorded** once all sequences have skipped. A client that starts
 //!    before that compares the nodes with the old ones, and so notices the crash too.
 //!
@@ -31,12 +31,12 @@
 //! One restart among several replicas needs no skip, because the others still have its writes. But
 //! one of them may have missed a write, and form a quorum with the restarted one.
 //!
-//! 1. **A replica is *suspect* while it is silent or has a new start time.** Each attempt then first
+//! 1. **A replica is suspect while it is silent or has a new start time.** Each attempt then first
 //!    hears from the other replicas, and is burned if it may have spanned a restart (S42,
 //!    `suspects.rs`).
-//! 2. **A *pass* reads its rows from all replicas,** which gives it the lost writes. Only then is
-//!    the start time recorded (S38, `worker/pass.rs`). A client that sees the node go down reads
-//!    the rows from the others before it returns (`worker/absence.rs`).
+//! 2. **A pass reads its rows from all replicas,** which gives it the lost writes. Only then is the
+//!    start time recorded (S38, `worker/pass.rs`). A client that sees the node go down reads the
+//!    rows from the others before it returns (`worker/absence.rs`).
 //! 3. **A second suspect before that is a possible loss,** as above.
 //!
 //! # Assumptions and limits

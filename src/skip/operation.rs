@@ -1,6 +1,6 @@
 //! The steps around an operation of a command, such as a creation, an advance or a drop (S25, S33).
 //!
-//! The operation waits until the guard *admits* it, and remembers the era. Each later wait for the
+//! The operation waits until the guard admits it, and remembers the era. Each later wait for the
 //! disks fails if a crash has ended that era.
 
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Raises a sequence's ceiling, and finds out when a raise is on disk (S33).
 //!
-//! A *renewal* writes the ceiling twice. The first write raises it. It also proves that earlier
+//! A renewal writes the ceiling twice. The first write raises it. It also proves that earlier
 //! raises are on disk, because a node acknowledges no write while its sync is overdue. The second
-//! write shares that proof, and adds a *stamp*: the time at which the replicas had the new raise.
+//! write shares that proof, and adds a stamp with the time at which the replicas had the new raise.
 
 use std::time::Duration;
 

@@ -1,12 +1,8 @@
 //! Polls the nodes for the guard (S24).
 //!
-//! Uniqueness needs a recent view only around a reservation or a wait, which ask for one. The other
-//! polls prevent needless skips: a restart is harmless only if the other replicas were seen running
-//! after it.
-//!
-//! The *guard* holds back reservations after a crash, until their sequence has *skipped* past the
-//! IDs that it may have lost. A *view* is a poll to which enough nodes have responded to rule out
-//! an unnoticed crash.
+//! Uniqueness needs a recent `View` only around a reservation or a wait, which ask for one. The
+//! other polls prevent needless skips: a restart is harmless only if the other replicas were seen
+//! running after it.
 
 use std::time::Duration;
 

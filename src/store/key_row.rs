@@ -1,7 +1,7 @@
 //! The rows of per-key sequences.
 //!
 //! Key `acme` of the sequence `tickets` is the row named `tickets:acme`, in the same table as
-//! ordinary sequences, so a name cannot have two counters (S21). The *parent row*, `tickets`, holds
+//! ordinary sequences, so a name cannot have two counters (S21). The parent row, `tickets`, holds
 //! the definition. Both kinds are recognized by their identity, which every store preserves.
 
 use uuid::Uuid;

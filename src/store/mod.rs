@@ -3,16 +3,8 @@
 //! A store provides one linearizable register per sequence. Its callers decide what to send and how
 //! to handle each outcome.
 
-// Terms that the implementations share (`docs/design.md` has the full list):
-//
-// - A *swap* is a conditional write, which is applied only if the row is as the caller expects.
-// - A sequence's *identity* is the UUID in its row's `created` column. Its *creation record* keeps
-//   that UUID outside the row, so that a lost row is not taken for a new sequence.
-// - A *watermark* records outside the row how far a sequence has got. If the watermark is at 300
-//   and the row at 200, the row has lost writes. To *raise* a watermark is to move it forward.
-// - A *scope* is the name under which the watermarks of one store are kept.
-// - A store *instance* is one set of its tables, and a *lineage* is one identity of a sequence in
-//   one instance. Each lineage has its own watermark.
+// A *swap* is a conditional write, which is applied only if the row is as the caller expects. A
+// *lineage* is one identity of a sequence in one store instance, and each has its own watermark.
 
 mod address;
 mod ceiling;

@@ -183,8 +183,8 @@ pub(crate) fn unwatchable(reason: &str) -> StoreError {
 /// Identifies the time from one start of a node until it stops.
 ///
 /// The generation alone does not do that. A node stores it with its own clock as the write
-/// timestamp, so one start with a fast clock *freezes* it: later starts leave it unchanged until
-/// that time has passed. A start with a slow clock leaves it unchanged too.
+/// timestamp, so one start with a fast clock freezes it: later starts leave it unchanged until that
+/// time has passed. A start with a slow clock leaves it unchanged too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Run {
     /// The node's `gossip_generation`, which is normally its start time.

@@ -9,9 +9,9 @@ use crate::values::SequenceName;
 
 /// Storage for the notices that each [`Client`](crate::Client) polls.
 ///
-/// A store keeps one notice per sequence and kind, and one store-wide *token* that changes with
-/// every notice. Reads must reflect all completed posts, and every call must complete by its
-/// deadline or shortly after.
+/// A store keeps one notice per sequence and kind, and one store-wide token that changes with every
+/// notice. Reads must reflect all completed posts, and every call must complete by its deadline or
+/// shortly after.
 pub trait Notices: Send + Sync {
     /// Replaces the sequence's notice of the same kind, and *then* sets the token to the notice's
     /// ID. Either write may lose only to a concurrent one, regardless of the clients' clocks.

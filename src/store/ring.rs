@@ -1,7 +1,7 @@
 //! Which nodes of a cluster hold which rows (S24).
 //!
-//! A row's *token* is a hash of its name. The *ring* divides the tokens into ranges, and gives each
-//! range to a set of nodes, its replicas.
+//! The partitioner hashes a row's name to a token. The ring divides the tokens into ranges, and
+//! gives each range to a set of nodes, its replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The spellings of UUIDs, dates and integers in keys.
 //!
-//! The *standard* spelling of a value is the one that the data scan uses, which is also the result
-//! of PostgreSQL's `::text`.
+//! The standard spelling of a value is the one that the data scan uses, which is also the result of
+//! PostgreSQL's `::text`.
 
 use std::ops::RangeInclusive;
 

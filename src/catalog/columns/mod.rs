@@ -1,8 +1,8 @@
 //! Compares a sequence that is about to be created with the application's columns.
 //!
 //! The store knows nothing of IDs that another system has issued, or that it issued itself before
-//! it was truncated. Only the application's tables show them. The configuration *lists* their
-//! columns under `[columns]`. For a sequence without an entry, they are *guessed* from its name.
+//! it was truncated. Only the application's tables show them. The configuration lists their columns
+//! under `[columns]`. For a sequence without an entry, they are guessed from its name.
 //!
 //! A creation is refused if one of these columns has an ID that the sequence could issue. If a
 //! column cannot be read, only the user knows where its IDs end, and says so with an explicit start.

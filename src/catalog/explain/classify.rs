@@ -1,10 +1,8 @@
 //! Derives the status of IDs from reservation records. Performs no I/O.
 //!
-//! A *reservation record* is a client's best-effort note of a range that it has reserved, skipped
-//! or burned. Its `given` field says how far that generator had issued IDs. In this file, a *claim*
-//! is the span that one record covers, and an *edge* is a point at which the status may change.
+//! A record can be missing, and can describe a range that was reserved, skipped or burned.
 //!
-//! Spans hold *indexes*, to which a `Grid` converts IDs. In the sequence 10, 20, 30, the ID 30 has
+//! Spans hold indexes, to which a `Grid` converts IDs. In the sequence 10, 20, 30, the ID 30 has
 //! index 2. A timestamp's `node` is the UUID of the attempt that wrote it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -60,8 +58,8 @@ pub(super) fn classify(
     claims.sort_by_key(|claim| claim.ids.from);
     let mut claims = claims.into_iter().peekable();
 
-    // Sweep through the span. The status cannot change between two edges, so the claims that cover
-    // the first ID after an edge decide it. Neighboring parts with the same status are merged.
+    // Sweep through the span. The status can change only at one of the `edges`, so the records that
+    // cover the first ID of a part decide it. Neighboring parts with the same status are merged.
     let mut covering: Vec<Claim<'_>> = Vec::new();
     let mut parts: Vec<(Span, IdStatus)> = Vec::new();
     let mut edges = evidence.edges(records, span).into_iter().peekable();
@@ -173,7 +171,7 @@ impl<'a> Evidence<'a> {
         edges
     }
 
-    /// Returns the status of the ID at `index`, given the claims that cover it.
+    /// Returns the status of the ID at `index`, given the records that cover it.
     fn status(&self, index: i128, claims: &[Claim<'_>]) -> IdStatus {
         let mut owners = owners(claims);
         match owners[..] {

@@ -1,8 +1,4 @@
 //! Runs the comparisons that a client's heartbeats call for (S31).
-//!
-//! A *heartbeat* is an entry that a client regularly writes to both the store and its watermark
-//! store. If one disappears, that database may have lost writes, and a *comparison* gives each of
-//! them what only the other has.
 
 mod election;
 mod standing;

@@ -10,9 +10,6 @@
 //!
 //! A client answers only after it has read the entry and then found its heartbeats intact. An
 //! answer to a request therefore covers the time up to the first heartbeat of the client that asks.
-//!
-//! A *comparison* gives the store and its watermark store what only the other has. A client's
-//! *standing* is its own state in this exchange.
 
 use std::time::Duration;
 

@@ -3,12 +3,8 @@
 //! An entry is stored as a watermark, in the same locations, and only moves forward. It therefore
 //! survives whatever a watermark survives, and applies to the same store instances.
 //!
-//! An entry is *open* while its decision is in force. Entries cannot be deleted, so a decision is
-//! undone by a later entry that is *closed*.
-//!
-//! A *location* is a database or directory that keeps watermarks, and the *own* one is a table in
-//! the store itself. Within a location, each kind of entry is kept under a name, its *scope*.
-//! `evidence/mod.rs` defines the other terms.
+//! Entries cannot be deleted, so a decision is undone by a later entry that is closed. Within a
+//! location, each kind of entry has its own scope.
 
 mod declaration;
 mod entry;

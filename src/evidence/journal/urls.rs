@@ -1,11 +1,11 @@
 //! Records which URLs have led to the server in use. Only those may follow a failover (S35).
 //!
-//! A SQL URL is known by its *address*. The declaration and the entries of release 0.1.6 have only
-//! its *location*, which lacks the user and the parameters, so that a copy can share it. A location
-//! therefore vouches for an address only until an accepted client has bound it to its own.
+//! A SQL URL is known by its address. The declaration and the entries of release 0.1.6 have only
+//! its `location`, which lacks the user and the parameters, so that a copy can share it. A
+//! `location` therefore vouches for an address only until an accepted client has bound it to its
+//! own.
 //!
-//! A URL's *standing* says how well it is known to lead to the watermark store. These entries are
-//! stored among the heartbeats, which is why `read_heartbeat` reads them.
+//! These entries are stored among the heartbeats, which is why `read_heartbeat` reads them.
 
 use uuid::Uuid;
 
@@ -100,7 +100,7 @@ impl<'a> Journal<'a> {
     /// which entries are missing to record that it does.
     ///
     /// `address` identifies the database. `location` is the URL without its user and parameters,
-    /// which a copy of the database can share. The first accepted client therefore *binds* the
+    /// which a copy of the database can share. The first accepted client therefore binds the
     /// location's entry to its own address.
     async fn read_address(
         self,

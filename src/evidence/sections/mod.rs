@@ -1,4 +1,4 @@
-//! Keeps the evidence of each cluster in its own *section* of a host directory (S41).
+//! Keeps the evidence of each cluster in its own section of a host directory (S41).
 //!
 //! A backup that is restored into a second cluster can have the same names and table IDs as the
 //! original, and thus the same scope. Only the nodes' host IDs tell the two apart. Evidence must
@@ -6,7 +6,7 @@
 //! must never see the copy's drops, stops and skips.
 //!
 //! `selection.rs` has that rule, and `index.rs` stores which cluster each section belongs to. This
-//! file presents the selected sections as one location. `evidence/mod.rs` defines the other terms.
+//! file presents the selected sections as one location.
 
 mod index;
 mod selection;

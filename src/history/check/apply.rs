@@ -1,7 +1,4 @@
 //! Validates events and applies them to the ledger.
-//!
-//! The *ledger* holds what is known of the history so far. It stores IDs as *positions*, which grow
-//! even in a descending sequence. `check/mod.rs` defines the other terms.
 
 use super::checker::{Issued, Stopped, Update};
 use super::ledger::{

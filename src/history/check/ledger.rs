@@ -83,7 +83,7 @@ pub(super) struct Location {
     pub(super) line: u32,
 }
 
-/// An operation that is evidence of a violation.
+/// An operation that the report cites for a violation.
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
     pub(super) operation: String,

@@ -1,9 +1,6 @@
 //! Rereads files to find the line numbers of IDs that were merged into consecutive runs.
 //!
 //! A violation is still reported if its file has since been removed or replaced.
-//!
-//! A *witness* is an operation that the report cites for a violation, and a `give` event records
-//! that IDs were issued. `check/mod.rs` defines the other terms.
 
 use std::error::Error;
 

@@ -1,16 +1,14 @@
 //! The history checker.
 //!
-//! A *history* is the events that clients have recorded. Each event is applied to the *ledger*,
-//! which holds what is known so far, and yields an *update* for the checker of each rule.
+//! A history consists of the events that clients have recorded. Each event is applied to the
+//! `Ledger`, which holds what is known so far, and yields an `Update` for the checker of each rule.
 //!
-//! - A *generator* is an open sequence in one process. It *gives* IDs when it issues them.
+//! - A `give` event records that a generator has issued IDs.
 //! - A *position* is an ID, or its bitwise complement in a descending sequence, so that a later ID
 //!   always has a greater position.
-//! - A *reservation* is an attempt to move the row from the position `old` to `last`. One from 10
-//!   to 20 covers 11 to 20. It ends as `Ok`, as `Fail`, or as `Info` if its outcome is unknown.
-//! - A *register* identifies what the generators of one sequence on one store handle share.
+//! - A reservation tries to move the row from the position `old` to `last`. One from 10 to 20
+//!   covers 11 to 20. It ends as `Ok`, as `Fail`, or as `Info` if its outcome is unknown.
 //! - An *epoch* is the time between two faults that can set a row back, such as restores.
-//! - A *witness* is an operation that the report cites as evidence of a violation.
 
 mod apply;
 mod checker;

@@ -1,7 +1,6 @@
 //! Attributes issued IDs to reservations.
 //!
-//! A reservation covers the positions after `old`, up to and including `last`. A *position* is an
-//! ID in a form that grows even in a descending sequence. `check/mod.rs` defines the other terms.
+//! A reservation covers the positions after `old`, up to and including `last`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@
 //! by tracking the highest ID of all completed calls. The tests compare the sweep with an
 //! exhaustive search.
 //!
-//! Times on different clocks cannot be compared. An *edge* says that a moment on one clock is known
+//! Times on different clocks cannot be compared. An `Edge` says that a moment on one clock is known
 //! to precede a moment on another, as when one client reads what another has written.
 
 use std::collections::BTreeMap;

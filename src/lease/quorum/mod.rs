@@ -3,9 +3,6 @@
 //! The rest of the library sees one store, in which a write is applied once a majority has applied
 //! it. A member grants the lease only if it is free or expired there, and leftovers of a failed
 //! attempt expire on their own.
-//!
-//! A *member* is one of these stores. A *grant* is one client's acquisition of the lease, and its
-//! *supporters* are the members in which it is held.
 
 mod member;
 mod votes;

@@ -1,9 +1,9 @@
-//! Compares a row with its *evidence*, and stops the sequence if they contradict each other.
+//! Compares a row with its evidence, and stops the sequence if they contradict each other.
 //!
-//! The evidence consists of the watermarks, which are copies of confirmed rows kept elsewhere
-//! (`watermarks.rs`), and the operators' decisions, such as a drop (`decisions.rs`). If the row
-//! contradicts it, `position.rs` stops the sequence, and `publish.rs` tells the other clients. If
-//! the whole store has gone back, `restore.rs` stops the other sequences too.
+//! The checks read the watermarks (`watermarks.rs`) and the operators' decisions, such as a drop
+//! (`decisions.rs`). If the row contradicts them, `position.rs` stops the sequence, and
+//! `publish.rs` tells the other clients. If the whole store has gone back, `restore.rs` stops the
+//! other sequences too.
 //!
 //! This file has the checks of one reservation. The [`Gate`] of the store's protection decides in
 //! which order they run, and adds its own.

@@ -2,11 +2,6 @@
 //!
 //! Reservations and operators' commands share [`Protocol::compare`], so that no command reports a
 //! row as healthy that a client would refuse.
-//!
-//! The *evidence* consists of the watermarks and the journal's *decisions*, such as drops. The
-//! *verdict* says whether the row agrees with it: `DropLost` means that the row lacks a recorded
-//! drop, and `InDoubt` that it awaits an operator's recovery. `evidence/mod.rs` defines the other
-//! terms.
 
 use std::sync::Arc;
 

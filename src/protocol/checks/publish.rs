@@ -1,8 +1,6 @@
 //! Tells the other clients of a store about a loss (S19).
 //!
-//! Clients that start later learn of it from the *watermarks*, the copies of a row that are kept
-//! outside it. Running clients get a *notice*, which asks them to check the sequence again.
-//! `protocol/mod.rs` defines the other terms.
+//! Clients that start later learn of it from the watermarks, and running clients from a notice.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,4 @@
 //! Reads the watermarks before a row is used (S17), and raises them after it has moved (S18).
-//!
-//! A *watermark* is a copy of a confirmed row, so a row that is behind one has lost writes.
-//! Together with the journal's *decisions*, such as drops, the watermarks form the *evidence*.
-//! `evidence/mod.rs` defines the other terms.
 
 use tokio::time::Instant;
 

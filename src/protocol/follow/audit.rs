@@ -1,11 +1,8 @@
 //! Samples rows for losses that no client has reported.
 //!
-//! Restoring a backup that is newer than the last notice leaves the token unchanged. If the restore
-//! lost any of this handle's reservations, it lost the latest one, so that sequence is sampled in
-//! every round. The others take turns.
-//!
-//! A *notice* asks running clients to check a sequence, and the *token* is the value that they poll
-//! to learn of new notices.
+//! Restoring a backup that is newer than the last notice leaves the token that followers poll
+//! unchanged. If the restore lost any of this handle's reservations, it lost the latest one, so
+//! that sequence is sampled in every round. The others take turns.
 
 use std::collections::{BTreeSet, VecDeque};
 

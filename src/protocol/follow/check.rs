@@ -1,8 +1,4 @@
 //! Checks one sequence against the store, and then discards its buffered IDs, stops or resumes it.
-//!
-//! A *stop* is this client's refusal to issue the sequence's IDs. The *evidence* consists of the
-//! watermarks and the journal's *decisions*, such as drops. To *publish* a loss is to copy its
-//! evidence to where all clients find it. `protocol/mod.rs` defines the other terms.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Writes a store handle's reservation records in the background, one at a time. Records that
 //! cannot be written are dropped and counted.
 //!
-//! A *reservation record* notes who has reserved a range, for `lseq explain`. It holds the range's
-//! `first` and `last` ID, and how far the generator had issued IDs (`given`).
+//! `lseq explain` reads these records.
 
 use std::collections::VecDeque;
 use std::fmt;

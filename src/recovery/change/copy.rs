@@ -1,9 +1,7 @@
 //! Copies one watermark store to another.
 //!
-//! A watermark store groups its contents under names, called *scopes*. The root scope has the
-//! sequences' watermarks. Keys and journal entries have further scopes, which can depend on the
-//! *instance*: the set of tables that the store had at the time. `recovery/mod.rs` defines the
-//! other terms.
+//! The root scope has the sequences' watermarks. Keys and journal entries have further scopes,
+//! which can depend on the store instance.
 
 use std::collections::BTreeSet;
 

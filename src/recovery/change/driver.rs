@@ -1,8 +1,6 @@
 //! Reads what the databases have recorded about a store's protection, and takes the planned steps.
 //!
-//! The *declaration* is the journal entry with the store's protection. A step's *side* says which
-//! watermark store it uses: the old one, the new one or neither. The command writes a *heartbeat*
-//! entry to the store, whose later absence reveals a restore.
+//! The command writes a heartbeat entry to the store, whose later absence reveals a restore.
 
 use std::sync::Arc;
 

@@ -2,10 +2,6 @@
 //!
 //! [`plan`] maps what the databases have recorded, and what the operator asks for, to the steps
 //! that remain. A command keeps no other state, so any command can continue an interrupted one.
-//!
-//! The *declaration* is the journal entry with the protection, and `Independent` is the protection
-//! by a watermark store. A *suspension* pauses all reservations. The *handover* consists of the
-//! steps after which the next protection covers the IDs that were issued under the current one.
 
 use super::signs::History;
 use crate::evidence::{Choice, Conversion, Declaration, Declarations};

@@ -1,8 +1,6 @@
 //! The last issued ID of many keys, and its comparison with their rows.
 //!
-//! The *table* is a local map with one *entry* for each key: the furthest ID that any source shows.
-//! An entry is *supplied* if the caller has given a value for the key, and *independent* if the
-//! watermark store has its value. A key is *current* if its row has reached that value.
+//! A local `KeyTable` has one entry for each key, with the furthest ID that any source shows.
 
 use futures_util::{StreamExt as _, stream};
 
@@ -37,7 +35,8 @@ pub struct KeyValues {
     pub(super) has_supplied: bool,
     pub(super) has_list: bool,
     pub(super) has_saved: bool,
-    /// The number of keys that `check` has found to be current and removed from the table.
+    /// The number of keys that `check` has removed from the table, because their rows have reached
+    /// their values.
     current: u64,
     /// What `check` has found out about the evidence itself.
     findings: KeyReport,

@@ -1,8 +1,7 @@
 //! Streams the watermarks of a sequence's keys from every location.
 //!
-//! A *location* is a database or directory that keeps watermarks. It keeps those of keys separately
-//! for each *instance*, or set of tables, that the store has had. A *source* is one such group in
-//! one location.
+//! A location keeps them separately for each instance that the store has had. Each such group is
+//! read as a source of its own.
 
 use super::Progress;
 use super::values::KeyValues;

@@ -1,6 +1,6 @@
 //! The hot path: issues the IDs of one range to any number of threads without locking.
 //!
-//! Each ID costs one atomic increment of the *ticket*, whose low bits count the IDs taken and whose
+//! Each ID costs one atomic increment of `ticket`, whose low bits count the IDs taken and whose
 //! high bits hold the range's number. If the range is replaced while a caller is preempted, the
 //! caller's ticket does not match the number it read, and it gets no ID. An index into one range is
 //! therefore never applied to another.
@@ -10,8 +10,8 @@ use std::num::NonZeroI64;
 use crate::runtime::atomic::{AtomicI64, AtomicU64, CachePadded, Ordering};
 use crate::values::IdRange;
 
-/// The width of a ticket's count. Values above [`EMPTY_COUNT`] are headroom for callers that find
-/// the range empty: each takes one ticket before falling back to the lock.
+/// The width of a ticket's count. Values above [`EMPTY_COUNT`] are left for callers that find the
+/// range empty: each takes one ticket before falling back to the lock.
 const COUNT_BITS: u32 = 22;
 /// The count at which the range is empty.
 const EMPTY_COUNT: u64 = MAX_PUBLISHED;
@@ -87,7 +87,7 @@ impl Dispenser {
         Some(base.wrapping_add(count.cast_signed().wrapping_mul(increment)))
     }
 
-    /// Handles an unusable ticket. If it claimed an ID of another range, that ID is burned.
+    /// Handles an unusable ticket. If it took an ID of another range, that ID is burned.
     #[cold]
     fn reject(&self, taken: u64) -> Option<i64> {
         if count_of(taken) < EMPTY_COUNT {

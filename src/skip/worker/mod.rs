@@ -6,8 +6,8 @@
 //! need no skip.
 //!
 //! After restarts that may have lost writes (`Losses`), the guard pauses each affected sequence
-//! until this file *releases* it. A *stop* differs from that pause: a client has found something
-//! wrong with the sequence itself.
+//! until this file releases it. A stop differs from that pause: a client has found something wrong
+//! with the sequence itself.
 
 mod absence;
 mod decision;

@@ -2,7 +2,7 @@
 //!
 //! A crash or a new node can leave a row's last write on only one replica. The next reservation
 //! would spread it, but an idle row stays stale until that replica is down too, and the others then
-//! grant the same IDs again. `crashes/passes.rs` decides which *passes* are due.
+//! grant the same IDs again. `crashes/passes.rs` decides which passes are due.
 
 use std::future::ready;
 use std::time::Duration;

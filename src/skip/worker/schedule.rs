@@ -1,9 +1,8 @@
 //! Orders the recoveries, so that no caller waits for a sequence that it does not use.
 //!
-//! Sweeps and callers have separate permits. Only one of them recovers a sequence at a time.
-//!
-//! A *sweep* recovers a whole set of sequences in the background, and a *permit* is one of a
-//! limited number of places for concurrent recoveries.
+//! A *sweep* recovers a whole set of sequences in the background. Sweeps and callers have separate
+//! permits, which limit their concurrent recoveries. Only one of them recovers a sequence at a
+//! time.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

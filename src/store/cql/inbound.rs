@@ -1,8 +1,8 @@
 //! Shows that a coordinator has used no message of a certain node during a read (S42).
 //!
-//! Cassandra 4.0 and later count the messages from each address. A message is *scheduled* from
-//! before it is used until after it has counted as *processed*, and a row of the table has these
-//! two counts in that order. Both outlast a connection. The count of received messages does not: it
+//! Cassandra 4.0 and later count the messages from each address. A message counts as scheduled from
+//! before it is used until after it has counted as processed, and a row of the table has these two
+//! counts in that order. Both outlast a connection. The count of received messages does not: it
 //! drops for a moment when a connection closes.
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Asks each node when it started, and how long it keeps writes in memory (S24).
 //!
-//! Clients use the answers to notice restarts that may have lost writes, which is called *watching*
-//! the cluster. A node is *silent* if it has not reported its status.
+//! Clients use the answers to notice restarts that may have lost writes. A node that has not
+//! reported its status counts as silent.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;

@@ -1,8 +1,8 @@
 //! Reads at consistency `ALL`, which also repair the replicas that have missed writes (S37).
 //!
 //! Paxos gives a new replica only the columns of a row's last commit. After a drop, a widening or a
-//! lease's renewal, that leaves a *partial* row which cannot be decoded, and this file deals with
-//! it. After a reservation, the row looks like an adopted one, which `protocol/partial.rs` handles.
+//! lease's renewal, that leaves a partial row which cannot be decoded, and this file deals with it.
+//! After a reservation, the row looks like an adopted one, which `protocol/partial.rs` handles.
 
 use std::sync::Arc;
 

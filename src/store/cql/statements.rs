@@ -1,7 +1,4 @@
 //! The text, bind values and consistency levels of the store's CQL statements (S8).
-//!
-//! A *swap* is a conditional update. In a sequence's row, `value` is how far it has got, `node`
-//! identifies the write that set the value, and `created` is the UUID that identifies the sequence.
 
 use std::sync::Arc;
 

@@ -1,15 +1,14 @@
 //! The `watermarks` table, which moves forward without Paxos or clocks.
 //!
-//! The watermarks of one lineage (a store instance and a sequence identity) are clustered furthest
-//! first, and a write deletes only those behind its own. The first row is therefore the maximum,
-//! whatever the order and timestamps of the writes.
+//! The watermarks of one lineage are clustered furthest first, and a write deletes only those
+//! behind its own. The first row is therefore the maximum, whatever the order and timestamps of the
+//! writes.
 //!
 //! Keys share 256 partitions per scope, because listing the sequences reads every partition of the
-//! table. The `name` column holds the key's bucket, and `lineage` holds the name of its row.
+//! table. The `name` column holds the key's bucket, which selects one of those partitions, and
+//! `lineage` holds the name of its row.
 //!
-//! A *watermark* records how far a sequence or key has got, and a *scope* is the name under which a
-//! set of them is kept. The table also holds the *journal*, whose entries record decisions such as
-//! drops in the form of watermarks. `store/mod.rs` defines the other terms.
+//! The table also holds the journal, whose entries have the form of watermarks.
 
 use std::sync::atomic::Ordering;
 
@@ -107,8 +106,7 @@ impl CqlStore {
         rows.iter().map(|(watermark,)| watermark.parse()).collect()
     }
 
-    /// Reads the furthest watermark of each *lineage*, which is one identity of the sequence in one
-    /// set of tables.
+    /// Reads the furthest watermark of each lineage.
     pub(super) async fn read_lineages(
         &self,
         action: Action,
@@ -156,7 +154,7 @@ impl CqlStore {
     }
 
     /// Reads a page of the keys that follow `after`, as pairs of a name and an encoded watermark.
-    /// The keys of a scope are spread over 256 partitions, the *buckets*, which are read in order.
+    /// The keys of a scope are spread over 256 partitions, which are read in order.
     async fn read_buckets(
         &self,
         scope: &str,

@@ -3,10 +3,8 @@
 //! Values are written as literals, because a pooler such as `PgBouncer` cannot be relied on to keep
 //! prepared statements. Scopes and names are encoded as hexadecimal, so they need no quoting.
 //!
-//! A row holds a *watermark*, which records how far a sequence has got. Its *scope* names the
-//! store, and its *lineage* tells recreated sequences and tables apart. Its *position* is its value
-//! in a form that grows even if the sequence descends. A client `expects_rows` once it has seen a
-//! row in the table.
+//! A row holds one watermark. Its `position` is its value in a form that grows even if the sequence
+//! descends. A client `expects_rows` once it has seen a row in the table.
 
 use std::fmt::Write as _;
 use std::time::Duration;

@@ -6,10 +6,6 @@
 //! Closing a connection does not end a session that waits for a standby, a lock or a disk. To leave
 //! the server's connections to its applications, an abandoned request keeps its place in the pool
 //! until the server lists it as stalled, and no connection is added while many requests are.
-//!
-//! A *place* is a request's permit to use one connection. The *generation* changes when the pool
-//! discards its connections. The *epoch* changes when a connection fails or another server
-//! responds, which tells clients that writes may have been lost.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
@@ -56,11 +52,13 @@ pub(super) struct Pool {
 struct State {
     /// Unused connections. The one that was used last is at the end.
     idle: Vec<Idle>,
-    /// A connection is not reused if this has changed during its request.
+    /// Changes when the pool discards its connections. A connection is not reused if this has
+    /// changed during its request.
     generation: u64,
     /// The server that has responded last.
     server: Option<u64>,
-    /// Counts the changes of server and the failed connections.
+    /// Counts the changes of server and the failed connections, which tell clients that writes may
+    /// have been lost.
     epoch: u64,
     /// When the pool last began to check where the URL leads.
     resolved: Option<Instant>,
@@ -75,7 +73,7 @@ struct Idle {
     since: Instant,
 }
 
-/// A request's place in the pool.
+/// A request's permit to use one connection.
 struct Place {
     permit: OwnedSemaphorePermit,
     /// Counts the request in [`State::active`].

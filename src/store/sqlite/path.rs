@@ -1,8 +1,8 @@
 //! Resolves the database path and detects when its files are replaced (S16).
 //!
-//! This module uses only `stat`, never `open`: closing *any* descriptor of a file releases all of
-//! the process's POSIX locks on it, including SQLite's. Comparing inode numbers is enough, because
-//! the connection's descriptor keeps its inode from being reused.
+//! This module uses only `stat`, never `open`: closing any descriptor of a file releases all of the
+//! process's POSIX locks on it, including SQLite's. Comparing inode numbers is enough, because the
+//! connection's descriptor keeps its inode from being reused.
 
 use std::fs::{self, Metadata};
 use std::io;

@@ -1,6 +1,6 @@
 //! The format of a host watermark file: an append-only log of checksummed lines.
 //!
-//! Each record *starts* with a newline, so a torn append cannot damage the record after it.
+//! Each record starts with a newline, so a torn append cannot damage the record after it.
 
 use std::collections::BTreeMap;
 

@@ -23,7 +23,7 @@ pub(crate) const OWN_SCOPE: &str = "";
 
 /// A location that keeps durable watermarks.
 ///
-/// A location can serve several stores, each under its own *scope*. Every call must complete by its
+/// A location can serve several stores, each under its own scope. Every call must complete by its
 /// deadline or shortly after.
 pub trait WatermarkStore: Send + Sync {
     /// Returns a path, or a URL without credentials, for use in messages.

@@ -7,7 +7,7 @@
 //! A case panics if the store violates the contract. Cases require Tokio's multi-threaded runtime
 //! because some call the store from several threads.
 //!
-//! In case names, a *register* is a sequence's row and a *birth* is its creation record.
+//! In case names, `register` stands for a sequence's row, and `birth` for its creation record.
 #![expect(clippy::missing_panics_doc, reason = "every case reports failure by panicking")]
 
 mod creation;

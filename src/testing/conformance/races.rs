@@ -2,9 +2,6 @@
 //!
 //! Under contention a store may report an unknown outcome (S3). Any resulting change must then come
 //! from a write that was reported as applied or unknown.
-//!
-//! A *swap* is a conditional write, which is applied only if the row is still as the caller has
-//! read it.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};

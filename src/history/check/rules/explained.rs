@@ -1,7 +1,7 @@
 //! Every ID belongs to a reservation that its generator made and that did not fail (S1).
 //!
-//! Issued IDs are *unambiguous* if only one reservation can have supplied them. While its outcome
-//! is still `Open`, they are *dependent* on it. `check/mod.rs` defines the other terms.
+//! If only one reservation can have supplied some IDs, and its outcome is still `Open`, they are
+//! judged once that outcome is known.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,8 +1,6 @@
 //! IDs issued after an observation, or after an advance on the same handle, are beyond it (S14).
 //!
-//! A generator *observes* an ID that it has learned from elsewhere, and an *advance* moves the
-//! sequence forward. Each sets a *floor*, which later IDs must exceed. `check/mod.rs` defines the
-//! other terms.
+//! Both set a floor, which later IDs must exceed.
 
 use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::findings::Findings;

@@ -1,9 +1,6 @@
-//! No two claimed reservations of an epoch overlap (S1).
+//! No two ranges that generators have taken as their own overlap within an epoch (S1).
 //!
 //! A reservation with an unknown outcome is ignored unless IDs were issued from it.
-//!
-//! A reservation covers the positions after `old`, up to and including `last`. It is *claimed* if
-//! its generator has taken the range as its own. `check/mod.rs` defines the other terms.
 
 use crate::history::check::checker::Checker;
 use crate::history::check::epochs::Boundaries;

@@ -2,9 +2,6 @@
 //!
 //! Consecutive IDs from one reservation are merged into a run, so memory grows with the number of
 //! reservations rather than IDs.
-//!
-//! An *epoch* is the time between two faults that can set the row back. Only runs with the same
-//! *scope* are compared. `check/mod.rs` defines the other terms.
 
 use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::epochs::Boundaries;
@@ -26,7 +23,8 @@ struct Run {
     first: i64,
     last: i64,
     generator: u32,
-    /// While reading, the reservation or [`NONE`]. Replaced by the epoch in `finish`.
+    /// While reading, the reservation or [`NONE`]. Replaced by the epoch in `finish`. Only runs
+    /// with the same value here are compared.
     scope: u32,
     from: u32,
     until: u32,

@@ -1,11 +1,7 @@
-//! No reservation starts behind its handle's watermark (S4).
+//! No reservation starts behind its handle's last known position (S4).
 //!
 //! This also holds across a restore: a client that has seen a later value must not resume from the
 //! restored one.
-//!
-//! Here, the *watermark* is the furthest position that a store handle has seen of a sequence, and a
-//! *register* identifies that pair of handle and sequence. A reservation moves the row from `old`
-//! to `last`. `check/mod.rs` defines the other terms.
 
 use std::collections::HashMap;
 
@@ -35,7 +31,7 @@ enum Evidence {
 #[derive(Debug, Default)]
 pub(super) struct Watermarks {
     watermarks: Table<Option<Watermark>>,
-    /// Reservations sent from behind the watermark. They must not be claimed.
+    /// Reservations sent from behind the last known position. Their ranges must not be taken.
     suspects: HashMap<u32, Watermark>,
 }
 

@@ -1,8 +1,7 @@
 //! Reads the schema from each node and waits for agreement (S9).
 //!
-//! A *view* is what one node reports: its schema version, and the *layout*, which describes the
-//! keyspace and its tables. The *scope* selects the tables to read. When a client starts, most
-//! nodes report only the IDs of those tables.
+//! Each node reports its schema version, the keyspace and the tables that `Scope` selects. When a
+//! client starts, most nodes report only the IDs of those tables.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Validates the `ceilings` table, and adds it to a store that exists already (S9, S34).
 //!
-//! The *preparation* creates the table, copies the grants of `counters` to it, and sets the format
-//! version to 2. The version comes last, so it shows that the other steps are complete.
+//! Adding it creates the table, copies the grants of `counters` to it, and sets the format version
+//! to 2. The version comes last, so it shows that the other steps are complete.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

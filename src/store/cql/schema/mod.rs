@@ -1,8 +1,5 @@
 //! Schema inspection and creation, as used by `lseq init`.
 
-// A *creation record* keeps a sequence's *identity*, the UUID in `created`, outside its row. An
-// *adopted* row was created by another program, and has no such UUID.
-
 pub(super) mod accord;
 mod agreement;
 pub(super) mod ceilings;

@@ -3,9 +3,9 @@
 //! The driver's metadata is used only as far as the system tables confirm it, because the driver
 //! hides its failures:
 //!
-//! - If its first read of the schema fails, it continues with *placeholders*: the contact points
-//!   with random host IDs and invented tokens, no keyspaces, and an empty cluster name. A column
-//!   type that it cannot parse makes that permanent.
+//! - If its first read of the schema fails, it continues with placeholders: the contact points with
+//!   random host IDs and invented tokens, no keyspaces, and an empty cluster name. A column type
+//!   that it cannot parse makes that permanent.
 //! - If a later read fails, it keeps the old metadata.
 //! - If it cannot read `system.peers` or `system.local`, it leaves out the nodes of that table.
 //! - For an unknown keyspace or strategy, it reports a single replica.

@@ -1,6 +1,6 @@
 //! Keys that have a log file each, because the database could not be used.
 //!
-//! Keys are listed in the order of their *rank*, which is a checksum of the name.
+//! Keys are listed in the order of their `rank`, which is a checksum of the name.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,6 +1,6 @@
 //! The three files of a database, and how to notice that they were removed or replaced.
 //!
-//! Closing *any* descriptor of a file releases the process's POSIX locks on it, including SQLite's,
+//! Closing any descriptor of a file releases the process's POSIX locks on it, including SQLite's,
 //! so the files are identified without opening them.
 
 use std::fs;

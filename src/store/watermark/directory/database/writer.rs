@@ -1,7 +1,6 @@
 //! Creates the database, and commits batches of raises.
 //!
-//! The database is the SQLite file that holds the watermarks of keys. A *raise* moves one watermark
-//! forward.
+//! The database is the SQLite file that holds the watermarks of keys.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
