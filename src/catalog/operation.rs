@@ -163,7 +163,8 @@ impl Operation {
             .applicable(row.as_ref())
             .any(|found| found.watermark.contradicts(Some(&predicted)));
 
-        // A sequence that is in doubt must move by a recovery's margin, which no advance replaces.
+        // A sequence that is awaiting a recovery must move by its margin, which no advance
+        // replaces.
         if verdict == Verdict::InDoubt || stays_dropped || stays_behind {
             return Err(stop.into());
         }

@@ -135,8 +135,8 @@ impl ClaimGate {
         let may_be_lost = self.may_be_only_claimed(protocol, new, retry).await?;
 
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;
-        // If no other client has written the row, note the claim, so that the next reservation need
-        // not read the watermark store. With rivals, that read is cheaper than a conflict.
+        // If no other client has written the row, remember the claim, so that the next reservation
+        // need not read the watermark store. With rivals, that read is cheaper than a conflict.
         let had_no_rival = checks.initial == Some(old.timestamp);
         if had_no_rival {
             protocol.state.watermarks.set_claimed(new);
@@ -151,9 +151,9 @@ impl ClaimGate {
         Ok(if is_declared { Ownership::Owned } else { Ownership::Burned })
     }
 
-    /// Returns whether the store may have lost the write, and compared the databases before the
+    /// Returns whether the store may have lost the write, and reconciled the databases before the
     /// claim (S31). Only the watermark store would then have the range. An attempt that was faster
-    /// than a comparison's delay rules that out, and so does a row that still shows it.
+    /// than a reconciliation's delay rules that out, and so does a row that still shows it.
     async fn may_be_only_claimed(
         &self,
         protocol: &Protocol,

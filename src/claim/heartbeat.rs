@@ -1,8 +1,9 @@
 //! The heartbeat, which shows whether a reservation would succeed. It also notices that the store
 //! or its declared watermark store has lost writes, even if no client uses what was lost (S31).
 //!
-//! If a heartbeat disappears, that database may have lost writes, and the two must be reconciled.
-//! Clients agree on who does that through one further entry (see `comparisons/standing.rs`).
+//! A client regularly writes it to the journals of both databases. If it disappears from one, that
+//! database may have lost writes, and the two must be reconciled. Clients agree on who does that
+//! through one further entry (see `comparisons/standing.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,7 @@ const ENTRIES: usize = 1000;
 pub(crate) struct Monitor<'a> {
     store: &'a StoreHandle,
     comparisons: &'a Comparisons,
-    /// Identifies this client's requests for a comparison.
+    /// Identifies this client's requests for a reconciliation.
     client: Uuid,
     /// The number of the latest heartbeat's entry.
     number: usize,
@@ -54,7 +55,7 @@ impl<'a> Monitor<'a> {
         self.previous = None;
     }
 
-    /// Writes a heartbeat to both databases, and requests a comparison of the two if either may
+    /// Writes a heartbeat to both databases, and requests a reconciliation of the two if either may
     /// have lost writes. Does nothing further if the store turns out to have another protection.
     pub(crate) async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
         // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
@@ -77,7 +78,7 @@ impl<'a> Monitor<'a> {
         let Exchange { heartbeat, is_intact, entry: comparison_entry } = match exchanged {
             // The store permanently refuses the heartbeat, which goes to its table of watermarks.
             // Reservations work without that table, so test what they do need: the rows and the
-            // watermark store. This client then cannot share comparisons with others.
+            // watermark store. This client then cannot share reconciliations with others.
             Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
                 store.store().read_quorum(name, deadline).await?;
                 self.comparisons.set_alone();
@@ -108,11 +109,11 @@ struct Exchange {
     heartbeat: Heartbeat,
     /// Whether both databases still had the previous heartbeat.
     is_intact: bool,
-    /// The entry through which clients share a comparison.
+    /// The entry through which clients share a reconciliation.
     entry: Entry,
 }
 
-/// Sends a heartbeat, and reads the entry through which clients share a comparison.
+/// Sends a heartbeat, and reads the entry through which clients share a reconciliation.
 async fn exchange(
     journal: Journal<'_>,
     name: &SequenceName,

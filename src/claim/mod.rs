@@ -19,8 +19,8 @@
 //! 4. **Heartbeats notice the losses that no reservation meets** (S31, `heartbeat.rs`). These
 //!    include the losses of the watermark store, during which the row still grants each range only
 //!    once.
-//! 5. **One client reconciles the databases.** The clients agree on it (`comparisons/`), and it gives
-//!    each database what only the other has (`reconcile.rs`).
+//! 5. **One client reconciles the databases.** The clients agree on it (`comparisons/`), and it
+//!    gives each database what only the other has (`reconcile.rs`).
 //!
 //! A duplicate therefore needs both databases to lose the ID before step 5 has finished. All
 //! clients must also use the same server of the watermark store. They check that whenever they read
@@ -56,8 +56,8 @@ use crate::values::SequenceName;
 pub(crate) struct Claiming;
 
 impl Claiming {
-    /// Compares the databases when the heartbeats call for it, and repairs the sequences that stop,
-    /// until the future is dropped.
+    /// Reconciles the databases when the heartbeats call for it, and repairs the sequences that
+    /// stop, until the future is dropped.
     pub(crate) async fn run(
         store: &StoreHandle,
         entropy: &Arc<dyn Entropy>,

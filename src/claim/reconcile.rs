@@ -33,10 +33,11 @@ const ROWS_PER_WAIT: usize = 20_000;
 /// After this many timeouts, a database is unavailable, and other rows would only wait as long.
 const MAX_TIMEOUTS: usize = 2 * CONCURRENCY;
 
-/// How often a comparison in the background sends a request that fails while heartbeats succeed.
+/// How often a reconciliation in the background sends a request that fails while heartbeats
+/// succeed.
 const ATTEMPTS: u32 = 3;
 
-/// The most keys whose values a comparison remembers, with 8 bytes each.
+/// The most keys whose values a reconciliation remembers, with 8 bytes each.
 const MAX_LISTED: usize = 2_000_000;
 
 /// The row and the protocol of each sequence.
@@ -50,21 +51,21 @@ struct Counters<'a> {
     rows: Vec<(SequenceName, Row)>,
 }
 
-/// What a comparison does with the differences that it finds.
+/// What a reconciliation does with the differences that it finds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Repair,
     Report,
 }
 
-/// One comparison of the two databases.
+/// One reconciliation of the two databases.
 struct Reconciliation {
     catalog: Catalog,
     mode: Mode,
     failures: Mutex<Failures>,
-    /// The handle whose heartbeats show the end of an outage, if the comparison waits for that.
+    /// The handle whose heartbeats show the end of an outage, if the reconciliation waits for that.
     monitored: Option<StoreHandle>,
-    /// When the comparison began, or last continued after an outage.
+    /// When the reconciliation began, or last continued after an outage.
     resumed: Mutex<Instant>,
 }
 
@@ -113,7 +114,7 @@ pub async fn reconcile(
     Reconciliation::new(catalog, Mode::Repair).reconcile(on_progress).await
 }
 
-/// What one or more comparisons have changed.
+/// What one or more reconciliations have changed.
 #[derive(Debug, Default)]
 pub struct Reconciled {
     /// The sequences whose row or keys were repaired from the watermark store.
@@ -132,7 +133,7 @@ pub(crate) async fn reconcile_into(
     let run = Reconciliation::new(catalog, Mode::Repair);
     report.copied.extend(run.reconcile(on_progress).await?);
 
-    // Each comparison has a handle of its own, which has therefore seen only its repairs.
+    // Each reconciliation has a handle of its own, which has therefore seen only its repairs.
     let repairs = run.catalog.store.auto_recoveries();
     report.repaired.extend(repairs.into_iter().map(|repair| repair.sequence));
     Ok(())

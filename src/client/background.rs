@@ -98,7 +98,7 @@ impl Protections for Declared {
 }
 
 impl Work {
-    /// Every client must skip ahead, whereas a short command leaves comparisons to the others.
+    /// Every client must skip ahead, whereas a short command leaves reconciliations to the others.
     fn due(store: &StoreHandle) -> Self {
         let locations = store.locations();
         match locations.declaration() {

@@ -103,7 +103,8 @@ impl Restarts {
         };
         self.can_skip_silent_nodes = hidden.can_skip();
 
-        // The cluster's answer says nothing about nodes that have only just come into doubt.
+        // The cluster's answer says nothing about silent nodes that it has not been asked about
+        // yet.
         let was_asked = self.in_doubt(&hidden).is_subset(&self.doubted);
         let silence = if was_asked { nodes.silence } else { Silence::Unexplained };
 

@@ -115,7 +115,7 @@ impl Starts {
         self.close_lost(lost);
     }
 
-    /// Counts the doubted partners as down.
+    /// Counts the `doubted` partners as down.
     pub(super) fn presume_down(&mut self, lost: &mut LostRows) {
         for start in self.0.values() {
             for risk in start.risks.iter().filter(|risk| !risk.doubted.is_empty()) {

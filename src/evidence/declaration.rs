@@ -1,7 +1,7 @@
 //! The protection that an operator has chosen for a store, and that all of its clients obey (S32).
 //!
-//! The declaration is a journal entry, with copies in the store, on the client's host and in any
-//! watermark store.
+//! The declaration has copies in the journals of the store, the client's host and any watermark
+//! store.
 
 use std::time::Duration;
 

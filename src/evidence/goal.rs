@@ -63,7 +63,7 @@ impl Repair<'_> {
         let row = self.row?;
         let seen =
             self.seen.iter().find(|seen| self.decisions.is_lost_revival(&row, &seen.row))?.row;
-        // The revival has also removed any mark from a parent row.
+        // The revival has also cleared any flag that had stopped a parent row.
         let to = if seen.is_per_key() { seen.timestamp } else { row.timestamp };
         Some(row.changed(Change::Revive { to, created: seen.created? }))
     }

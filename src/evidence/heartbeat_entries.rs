@@ -60,7 +60,7 @@ impl<'a> Journal<'a> {
         lock(&self.locations.server_in_use).takeovers > 0
     }
 
-    /// Reads the entry through which the clients share a comparison.
+    /// Reads the entry through which the clients share a reconciliation.
     pub(crate) async fn read_comparison(self) -> Result<Entry, StoreError> {
         let entry =
             self.read_heartbeat(WatermarkKind::Store, &self.tagged_name(COMPARISON)).await?;
@@ -71,7 +71,7 @@ impl<'a> Journal<'a> {
         self.write_heartbeat(WatermarkKind::Store, &self.tagged_name(COMPARISON), entry).await
     }
 
-    /// Reads the entry through which the clients choose who compares after a possible loss.
+    /// Reads the entry through which the clients choose who reconciles after a possible loss.
     pub(crate) async fn read_election(self) -> Result<Entry, StoreError> {
         let entry = self.read_heartbeat(WatermarkKind::Store, &self.tagged_name(ELECTION)).await?;
         Ok(entry.unwrap_or_default())
@@ -81,7 +81,7 @@ impl<'a> Journal<'a> {
         self.write_heartbeat(WatermarkKind::Store, &self.tagged_name(ELECTION), entry).await
     }
 
-    /// A comparison says nothing about another watermark store, so the name includes the tag.
+    /// A reconciliation says nothing about another watermark store, so the name includes the tag.
     fn tagged_name(self, prefix: &str) -> SequenceName {
         let tag = lock(&self.locations.server_in_use).choice.tag();
         SequenceName::new(format!("{prefix}/{tag}")).expect("the name is valid")

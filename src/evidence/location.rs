@@ -23,6 +23,8 @@ use crate::values::SequenceName;
 /// How long an optional location is skipped after a permanent error, such as a missing table.
 const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
 
+/// One place that keeps watermarks: the store's own table, a directory on this host, or the
+/// watermark store.
 #[derive(Clone)]
 pub(crate) struct Location {
     pub(crate) origin: WatermarkOrigin,
@@ -137,6 +139,7 @@ impl Location {
         Ok(self.request(Operation::Read, primary).await?.into_owned())
     }
 
+    /// Returns whether this is the table in the store itself.
     pub(super) fn is_own(&self) -> bool {
         self.origin.kind == WatermarkKind::Store
     }

@@ -4,8 +4,8 @@
 //! its watermark store with a random tag, which that database holds too. The first client to
 //! reserve adds its scope there.
 //!
-//! The tag is in the declaration, and in the registration. A store that has only a registration
-//! still requires that database, until `lseq init` declares or removes it.
+//! The tag is in the declaration, and in a second journal entry, the *registration*. A store that
+//! has only a registration still requires that database, until `lseq init` declares or removes it.
 
 use uuid::Uuid;
 

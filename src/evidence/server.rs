@@ -19,12 +19,12 @@ use crate::values::SequenceName;
 
 /// A heartbeat renews an entry that has not changed for this long.
 const RENEW_AFTER: Duration = Duration::from_secs(1);
-/// A server is no longer in use once its entry has not changed for this long.
+/// The recorded SQL server counts as unused once its entry has not changed for this long.
 const EXPIRE_AFTER: Duration = Duration::from_secs(4);
 /// A takeover is dated this many seconds ahead, so that a renewal in flight cannot undo it.
 const TAKEOVER_LEAD: i64 = 2;
 
-/// What a client knows about the server in use.
+/// What a client knows about the recorded SQL server.
 #[derive(Debug, Default)]
 pub(super) struct ServerInUse {
     /// The declaration that the other fields belong to.
@@ -115,7 +115,7 @@ impl<'a> Journal<'a> {
     /// Like [`check_registered`](Self::check_registered), but also checks that this client reaches
     /// the same SQL server as the others, since claims in two copies would not exclude each other.
     ///
-    /// The store records the server in use. After a failover, a client that reserves takes over by
+    /// The store records that server. After a failover, a client that reserves takes over by
     /// recording the server that it now reaches.
     #[boxed]
     pub(crate) async fn check_server(
@@ -135,8 +135,8 @@ impl<'a> Journal<'a> {
         // If the watermark store does not identify its server, there is nothing to compare.
         let Some(server) = locations.server() else { return Ok(()) };
 
-        // `url` is `None` if this client has already recorded that its URL leads to the server in
-        // use.
+        // `url` is `None` if this client has already recorded that its URL leads to the recorded
+        // SQL server.
         let is_known_url = url.as_ref().is_none_or(UrlRecord::is_known);
         let action = {
             let mut in_use = lock(&locations.server_in_use);
@@ -196,7 +196,8 @@ impl<'a> Journal<'a> {
         if is_recorded { Ok(None) } else { self.read_url(choice).await.map(Some) }
     }
 
-    /// Records that this client's URL leads to the server in use, so that it may follow a failover.
+    /// Records that this client's URL leads to the recorded SQL server, so that it may follow a
+    /// failover.
     async fn record_url(self, url: &UrlRecord, access: Access) -> Result<(), StoreError> {
         match self.write_url(url).await {
             Ok(()) => lock(&self.locations.server_in_use).has_recorded_url = true,

@@ -143,7 +143,8 @@ impl WatermarkState {
         lock(&self.inner).claimed.take() == Some(row.timestamp)
     }
 
-    /// Discards the [note](Self::set_claimed), before an attempt that will not be claimed.
+    /// Forgets the row that was [noted](Self::set_claimed), before an attempt that will not be
+    /// claimed.
     pub(crate) fn forget_claimed(&self) {
         lock(&self.inner).claimed = None;
     }

@@ -15,8 +15,8 @@ use crate::error::Suggestion;
 use crate::runtime::boxed;
 use crate::store::{Level, StoreError, StoreErrorKind};
 
-/// The stored form of each protection in the note. Any other text counts as a watermark store, so
-/// that it refuses the client.
+/// The stored form of each protection in its row in `lseq_meta`. Any other text counts as a
+/// watermark store, so that it refuses the client.
 const NOTES: [(Declaration, &str); 4] = [
     (Declaration::Off, "off"),
     (Declaration::Independent, "independent"),
@@ -48,7 +48,7 @@ impl Locations {
 }
 
 impl<'a> Journal<'a> {
-    /// Returns the protection in the store's note, if it has one.
+    /// Returns the protection that its row in `lseq_meta` names, if the store has that row.
     pub(crate) async fn read_note(self) -> Result<Option<Declaration>, StoreError> {
         let Some(note) = self.locations.store.protection_note() else { return Ok(None) };
         let Some(text) = note.read_note(self.deadline).await? else { return Ok(None) };
@@ -56,7 +56,8 @@ impl<'a> Journal<'a> {
         Ok(Some(known.map_or(Declaration::Independent, |(protection, _)| *protection)))
     }
 
-    /// Notes that the store has this protection, whose declaration must already be on disk.
+    /// Records in `lseq_meta` that the store has this protection, whose declaration must already be
+    /// on disk.
     pub(crate) async fn write_note(self, protection: Declaration) -> Result<(), StoreError> {
         let Some(note) = self.locations.store.protection_note() else { return Ok(()) };
         let found = NOTES.iter().find(|(known, _)| *known == protection);

@@ -64,7 +64,7 @@
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
 //! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `checks/`, `evidence/verdict.rs` |
 //! | S18 | A reservation raises the durable watermarks before its IDs are issued | `checks/`, `evidence/locations.rs` |
-//! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `checks/publish.rs`, `checks/lost_keys.rs` |
+//! | S19 | A client that detects lost writes raises every durable watermark, and flags the parent row of a key as stopped | `checks/publish.rs`, `checks/lost_keys.rs` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | `attempt.rs`, `keys.rs` |

@@ -58,7 +58,8 @@ pub(super) enum Coverage {
     Complete,
     /// Perhaps not all, so a sequence that is behind gets a margin.
     Unproven,
-    /// The sequence gets a margin even if no source shows it to be behind.
+    /// The sequence may have lost writes that no evidence shows. It gets a margin even if no source
+    /// shows it to be behind.
     InDoubt,
 }
 
@@ -86,7 +87,7 @@ impl Answers {
         self.max_jump == u64::MAX
     }
 
-    /// Returns the premises for a sequence that is not known to be in doubt.
+    /// Returns the premises for a sequence that is not known to need a margin.
     pub(super) fn applied_to(self, selection: Selection) -> Premises {
         let answers = if selection == Selection::Unnamed { self.for_unnamed() } else { self };
         let is_complete = answers.completeness() == Completeness::Complete;
@@ -126,7 +127,8 @@ impl Premises {
         margin.saturating_mul(u64::from(self.lost_recoveries) + 1)
     }
 
-    /// Returns the operator's margin. A sequence in doubt needs one, so 0 does not count there.
+    /// Returns the operator's margin. A sequence with `Coverage::InDoubt` needs one, so 0 does not
+    /// count there.
     pub(super) fn margin(self) -> Option<u64> {
         self.answers.margin.filter(|ids| *ids > 0 || !self.is_in_doubt())
     }

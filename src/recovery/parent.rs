@@ -1,7 +1,7 @@
 //! Recognizes a per-key sequence and recovers its parent row.
 //!
-//! A client that finds a key behind its watermark flags that row as stopped, which stops all keys
-//! until a recovery.
+//! A client that finds a key behind its watermark flags that row as stopped, so that no key issues
+//! IDs until a recovery.
 
 use super::{Action, Concern, Evidence, KeyReport, Plan, Source, Target, apply, dropped};
 use crate::catalog::{Catalog, changed, moves};
@@ -24,7 +24,7 @@ pub(super) async fn stop_keys(catalog: &Catalog, plan: &Plan) -> Result<(), Erro
 
     let fresh = catalog.for_recovery();
     let mark = fresh.run(&plan.evidence.name, |operation| async move {
-        // Releases that predate the mark notice it by comparing the row with this watermark.
+        // Releases that ignore the flag notice the stop by comparing the row with this watermark.
         operation.protocol.raise_watermarks(&row, operation.deadline).await?;
         operation.try_change(&row, row.mark()).await
     });
@@ -57,8 +57,8 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
         _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
     };
 
-    // Since planning, the sequence may have been dropped, truncated, or marked by a client that
-    // found a key behind. Continuing would undo or hide that.
+    // Since planning, the sequence may have been dropped, truncated, or flagged as stopped by a
+    // client that found a key behind. Continuing would undo or hide that.
     let is_newly_marked = !needs_new_identity && row.is_some_and(|row| row.is_awaiting_recovery());
     if !is_as_planned(row, &plan.evidence) || is_newly_marked {
         return Err(changed(name));

@@ -430,8 +430,8 @@ impl Plan {
     fn propose(&mut self, definition: Definition) -> Result<Target, Concern> {
         let evidence = &self.evidence;
         let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
-        // A row that has reached its evidence, and is not in doubt, gets no margin. Repeating a
-        // recovery therefore changes nothing.
+        // A row that has reached its evidence gets no margin unless its coverage is `InDoubt`.
+        // Repeating a recovery therefore changes nothing.
         if !self.is_behind() {
             if self.premises.margin() > Some(0) && !evidence.is_dropped() {
                 self.warnings.push(Concern::margin_not_applied());

@@ -56,8 +56,8 @@ impl Recovery {
         Self(RecoveryRun::new(catalog, options))
     }
 
-    /// Applies the options only to these sequences. Others are included with the default options
-    /// if lost writes leave them in doubt, or if the evidence is declared incomplete.
+    /// Applies the options only to these sequences. Others are included with the default options if
+    /// a loss may have affected them too, or if the evidence is declared incomplete.
     #[must_use]
     pub fn only(self, names: impl IntoIterator<Item = SequenceName>) -> Self {
         Self(self.0.only(names))

@@ -120,8 +120,8 @@ impl Guard {
         }
 
         if recorded.start_times.is_empty() {
-            // The journal has start times, but none of a current node. Releases up to 0.1.6 could
-            // record host IDs that the driver had invented, and may then have missed a crash. A
+            // The journal has start times, but none of a current node. Records of releases up to
+            // 0.1.6 can have host IDs that the driver had invented, and so may hide a crash. A
             // start time of zero makes every node count as restarted.
             for (id, status) in &nodes.all {
                 let period = status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |it| it.sync_period);

@@ -62,7 +62,7 @@ pub trait ClusterBackend: Sync {
         None
     }
 
-    /// Returns the place where the store notes its protection, if it has one (S32).
+    /// Returns the place where the store records its protection, if it has one (S32).
     fn protection_note(&self) -> Option<&dyn ProtectionNote> {
         None
     }
@@ -81,13 +81,13 @@ pub(crate) fn is_derived_id(id: &Uuid) -> bool {
 
 /// The name of a store's protection, kept beside its format version.
 ///
-/// That table holds no data, so a `TRUNCATE` often spares it. The note then tells an emptied store
-/// from a new one.
+/// That table holds no data, so a `TRUNCATE` often spares it. The protection's row there then tells
+/// an emptied store from a new one.
 pub trait ProtectionNote: Send + Sync {
-    /// Reads the note. The result must reflect every write that has completed.
+    /// Reads the protection's row. The result must reflect every write that has completed.
     fn read_note(&self, deadline: Instant) -> StoreFuture<'_, Option<String>>;
 
-    /// Replaces the note.
+    /// Replaces the protection's row.
     fn write_note<'a>(&'a self, protection: &'a str, deadline: Instant) -> StoreFuture<'a, ()>;
 }
 

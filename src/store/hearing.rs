@@ -1,4 +1,4 @@
-//! Reads a partition from the replicas that remain if one is down or in doubt (S42).
+//! Reads a partition from the replicas that remain if one is down or suspect (S42).
 //!
 //! A quorum read does not say which replicas it has used, and `Unavailable` does not say which one
 //! is down. But a coordinator always regards itself as alive. If it regards only two of three

@@ -49,14 +49,14 @@ impl Row {
         Self { timestamp: LamportTimestamp::from(end), ..unused }
     }
 
-    /// Returns the change that marks this parent row, which stops every client (S19).
+    /// Returns the change that flags this parent row as stopped for every client (S19).
     ///
-    /// Only the node changes, which releases that predate the mark also treat as a stop (S4).
+    /// Only the node changes, which releases that ignore the flag also treat as a stop (S4).
     pub(crate) fn mark(&self) -> Change {
         Change::Move { to: LamportTimestamp::new(self.timestamp.value, STOP_NODE) }
     }
 
-    /// Returns whether this parent row is [marked](Self::mark) and not dropped.
+    /// Returns whether this parent row is [flagged as stopped](Self::mark) and not dropped.
     pub(crate) fn is_awaiting_recovery(&self) -> bool {
         self.is_per_key() && !self.retired && !self.timestamp.node.is_nil()
     }

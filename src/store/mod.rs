@@ -481,7 +481,7 @@ pub enum Change {
         /// The new definition.
         definition: Definition,
     },
-    /// Marks the sequence as dropped. Touches neither value nor node.
+    /// Flags the sequence as dropped. Touches neither value nor node.
     Retire,
     /// Recreates a dropped sequence with a new identity, continuing past its old value.
     Revive {

@@ -1,9 +1,9 @@
-//! Chooses one client to compare the databases after a possible loss that several have noticed.
+//! Chooses one client to reconcile the databases after a possible loss that several have noticed.
 //!
-//! A client may rely only on a comparison that starts at least `MIN_RESTART` after it noticed the
-//! loss (S31). One entry in the store proves that order without a shared clock. The elected client
-//! announces its comparison there, later marks it as running, and only then waits for that time.
-//! Whoever has read the announcement has therefore noticed its loss early enough.
+//! A client may rely only on a reconciliation that starts at least `MIN_RESTART` after it noticed
+//! the loss (S31). One entry in the store proves that order without a shared clock. The elected
+//! client announces its reconciliation there, later marks it as running, and only then waits for
+//! that time. Whoever has read the announcement has therefore noticed its loss early enough.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const ANNOUNCE_FOR: Duration = Duration::from_secs(2);
 /// The elected client is gone once its entry has not changed for this many reads.
 const ABANDONED_AFTER: u32 = 4;
 
-/// How far a comparison has come. The numbers are stored.
+/// How far a reconciliation has come. The numbers are stored.
 #[derive(Clone, Copy)]
 enum Stage {
     Announced = 1,
@@ -31,7 +31,7 @@ enum Stage {
     Complete = 3,
 }
 
-/// One comparison, as this client has last seen or written its entry.
+/// One reconciliation, as this client has last seen or written its entry.
 pub(super) struct Comparison<'a> {
     store: &'a StoreHandle,
     id: u64,
@@ -40,16 +40,17 @@ pub(super) struct Comparison<'a> {
 
 /// The result of an election.
 pub(super) enum Elected<'a> {
-    /// This client must wait for `MIN_RESTART`, and then compare.
+    /// This client must wait for `MIN_RESTART`, and then reconcile.
     ThisClient(Comparison<'a>),
-    /// The comparison covers every loss that this client had noticed before the election.
+    /// The reconciliation covers every loss that this client had noticed before the election.
     OtherClient(Comparison<'a>),
-    /// This client's announcement was replaced by a comparison that it can no longer join.
+    /// This client's announcement was replaced by a reconciliation that it can no longer join.
     Nobody,
 }
 
-/// Joins the comparison that is announced, unless it was `abandoned`. Otherwise announces one with
-/// the random `id`. That replaces the entry of a running one, which may have begun before the loss.
+/// Joins the reconciliation that is announced, unless it was `abandoned`. Otherwise announces one
+/// with the random `id`. That replaces the entry of a running one, which may have begun before the
+/// loss.
 pub(super) async fn elect(
     store: &StoreHandle,
     id: u64,
@@ -81,7 +82,7 @@ impl<'a> Comparison<'a> {
         self.id
     }
 
-    /// Waits for another client's comparison, and returns whether it was seen to complete.
+    /// Waits for another client's reconciliation, and returns whether it was seen to complete.
     pub(super) async fn completes(mut self) -> bool {
         let mut unchanged = 0;
         while unchanged < ABANDONED_AFTER {
@@ -98,7 +99,7 @@ impl<'a> Comparison<'a> {
         false
     }
 
-    /// Renews the entry of this client's comparison until `completed` receives its success, and
+    /// Renews the entry of this client's reconciliation until `completed` receives its success, and
     /// then marks it as complete. After any problem, the other clients hold a new election.
     pub(super) async fn publish(
         mut self,
@@ -108,12 +109,13 @@ impl<'a> Comparison<'a> {
             let stage = match timeout(INTERVAL, &mut completed).await {
                 Ok(Ok(())) => Stage::Complete,
                 Err(_) if self.store.outage().is_none() => Stage::Running,
-                // The comparison has failed, or waits for a database that others may still reach.
+                // The reconciliation has failed, or waits for a database that others may still
+                // reach.
                 _ => break,
             };
 
-            // A newer announcement must stay. And if the store has gone back to this comparison's
-            // own announcement, a client may have joined it too late.
+            // A newer announcement must stay. And if the store has gone back to this
+            // reconciliation's own announcement, a client may have joined it too late.
             if Self::read(self.store).await?.entry != self.entry {
                 break;
             }

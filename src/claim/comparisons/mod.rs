@@ -1,4 +1,4 @@
-//! Runs the comparisons that a client's heartbeats call for (S31).
+//! Runs the reconciliations that a client's heartbeats call for (S31).
 
 mod election;
 mod standing;
@@ -18,10 +18,10 @@ use crate::crashes::MIN_RESTART;
 use crate::evidence::Entry;
 use crate::runtime::{ClientRng, Start, boxed, lock};
 
-/// A client compares by itself after this many elections have led to no complete comparison.
+/// A client reconciles by itself after this many elections have led to no complete reconciliation.
 const MAX_ELECTIONS: u32 = 3;
 
-/// The comparisons of one store handle.
+/// The reconciliations of one store handle.
 #[derive(Default)]
 pub(crate) struct Comparisons {
     state: Mutex<State>,
@@ -33,16 +33,16 @@ struct State {
     standing: Standing,
     /// The job that has yet to begin.
     job: Option<Job>,
-    /// Whether the store cannot keep the entry through which clients share a comparison.
+    /// Whether the store cannot keep the entry through which clients share a reconciliation.
     is_alone: bool,
 }
 
 enum Job {
     /// Writes may have been lost, which other clients have probably noticed too.
     Elect,
-    /// Compare everything, but not before this time.
+    /// Reconcile everything, but not before this time.
     Compare(Instant),
-    /// Another client has compared the databases, but could not see this host's watermarks.
+    /// Another client has reconciled the databases, but could not see this host's watermarks.
     ExamineHost,
 }
 
@@ -55,7 +55,7 @@ impl Comparisons {
         lock(&self.state).is_alone = true;
     }
 
-    /// Calls for a comparison that begins after this call, because writes may have been lost.
+    /// Calls for a reconciliation that begins after this call, because writes may have been lost.
     pub(super) fn require(&self) {
         self.queue(Job::Elect);
     }
@@ -83,7 +83,7 @@ impl Comparisons {
         state.is_alone = false;
 
         let job = match standing {
-            // The wait has lasted for `MIN_RESTART`, so the comparison need not wait again.
+            // The wait has lasted for `MIN_RESTART`, so the reconciliation need not wait again.
             Standing::Comparing if was_waiting => Job::Compare(now),
             Standing::Complete(_) if was_waiting => Job::ExamineHost,
             _ => return write,
@@ -118,7 +118,8 @@ impl Comparisons {
         }
     }
 
-    /// Compares for all clients that have noticed a possible loss, or waits for the one that does.
+    /// Reconciles for all clients that have noticed a possible loss, or waits for the one that
+    /// does.
     async fn share(&self, catalog: &Catalog) {
         let mut abandoned = None;
         for _ in 0..MAX_ELECTIONS {
@@ -147,7 +148,7 @@ impl Comparisons {
     }
 
     /// Waits until `at`, and then gives the store and its watermark store what only the other has.
-    /// Signals `on_success` if that completes, and otherwise queues another comparison.
+    /// Signals `on_success` if that completes, and otherwise queues another reconciliation.
     #[boxed]
     async fn compare(
         &self,
@@ -178,22 +179,22 @@ impl Comparisons {
             }
         }
 
-        // Rest for as long as the comparison has run since its start or the latest outage. An
-        // overloaded database misses heartbeats, and would otherwise get one comparison after
+        // Rest for as long as the reconciliation has run since its start or the latest outage. An
+        // overloaded database misses heartbeats, and would otherwise get one reconciliation after
         // another.
         sleep(resumed.elapsed()).await;
     }
 
     fn set_compared(&self) {
         let mut state = lock(&self.state);
-        // A loss during the comparison may have affected rows that it had already passed.
+        // A loss during the reconciliation may have affected rows that it had already passed.
         if state.job.is_none() {
             state.standing = Standing::Compared;
         }
     }
 }
 
-/// Returns whether another client's comparison has completed. Meanwhile examines this host's
+/// Returns whether another client's reconciliation has completed. Meanwhile examines this host's
 /// watermarks, which that client cannot see.
 async fn follow(catalog: &Catalog, comparison: Comparison<'_>) -> bool {
     let examine = async {
@@ -204,8 +205,9 @@ async fn follow(catalog: &Catalog, comparison: Comparison<'_>) -> bool {
     is_complete && examined.is_ok()
 }
 
-/// Returns when a comparison may start for the losses so far. By then, a reservation that overlaps
-/// one is claimed or checks its row again (S29), and no client claims in a former server (S35).
+/// Returns when a reconciliation may start for the losses so far. By then, a reservation that
+/// overlaps one is claimed or checks its row again (S29), and no client claims in a former server
+/// (S35).
 fn earliest_start() -> Instant {
     Instant::now() + MIN_RESTART
 }

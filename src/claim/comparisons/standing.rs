@@ -1,12 +1,13 @@
-//! Lets the clients of a store share one comparison of the two databases (S31). Performs no I/O.
+//! Lets the clients of a store share one reconciliation of the two databases (S31). Performs no
+//! I/O.
 //!
 //! The clients communicate through one entry in the store. Every write raises its time by one:
 //!
 //! | Entry | Meaning | Tag |
 //! |---|---|---|
-//! | Open | A request: a client asks whether a comparison is needed | That client |
-//! | Open | A client is comparing | Nil |
-//! | Closed | An answer: nothing was lost since a complete comparison | Seconds until the next one |
+//! | Open | A request: a client asks whether a reconciliation is needed | That client |
+//! | Open | A client is reconciling | Nil |
+//! | Closed | An answer: no loss since a complete reconciliation | Seconds until the next one |
 //!
 //! A client answers only after it has read the entry and then found its heartbeats intact. An
 //! answer to a request therefore covers the time up to the first heartbeat of the client that asks.
@@ -18,14 +19,14 @@ use uuid::Uuid;
 
 use crate::evidence::Entry;
 
-/// The databases are compared this often even if nothing suggests a loss.
+/// The databases are reconciled this often even if nothing suggests a loss.
 pub(super) const MAX_PAUSE: Duration = Duration::from_hours(24);
 
-/// A client compares once its own request has been the latest entry for this many heartbeats.
+/// A client reconciles once its own request has been the latest entry for this many heartbeats.
 const UNANSWERED_AFTER: u32 = 3;
 /// The writer of an open entry is gone once that has not changed for this many heartbeats.
 const ABANDONED_AFTER: u32 = 4;
-/// A client compares after this many heartbeats without a sign of another comparison, even if
+/// A client reconciles after this many heartbeats without a sign of another reconciliation, even if
 /// other requests keep replacing its own.
 const MAX_WAIT: u32 = 10;
 
@@ -36,11 +37,12 @@ pub(super) enum Standing {
     #[default]
     Starting,
     Waiting(Wait),
-    /// A comparison that it needs is due or running, here or on a client that it has elected.
+    /// A reconciliation that it needs is due or running, here or on a client that it has elected.
     Comparing,
-    /// That comparison is complete, and the other clients have yet to be told.
+    /// That reconciliation is complete, and the other clients have yet to be told.
     Compared,
-    /// Its heartbeats have been intact since a complete comparison, which counts until this time.
+    /// Its heartbeats have been intact since a complete reconciliation, which counts until this
+    /// time.
     Complete(Instant),
 }
 
@@ -52,7 +54,7 @@ pub(super) struct Wait {
     latest: Entry,
     /// The heartbeats since the entry last changed.
     unchanged: u32,
-    /// The heartbeats since the wait began, or since another client last said that it compares.
+    /// The heartbeats since the wait began, or since another client last said that it reconciles.
     waited: u32,
 }
 
@@ -60,10 +62,10 @@ impl Standing {
     /// Returns the standing after a heartbeat of `client`, and the entry to write. `entry` was read
     /// before that heartbeat, or after it if it was the first.
     ///
-    /// Clients use this shared entry to avoid comparing the databases more often than necessary. An
-    /// open entry is a request from the client in its tag or, with a nil tag, a running comparison.
-    /// A closed entry is the answer that nothing was lost, and its tag holds the seconds until the
-    /// next comparison is due.
+    /// Clients use this shared entry to avoid reconciling the databases more often than necessary.
+    /// An open entry is a request from the client in its tag or, with a nil tag, a running
+    /// reconciliation. A closed entry is the answer that nothing was lost, and its tag holds the
+    /// seconds until the next reconciliation is due.
     pub(super) fn after_heartbeat(
         self,
         client: Uuid,
@@ -72,7 +74,7 @@ impl Standing {
     ) -> (Self, Option<Entry>) {
         let time = entry.time.saturating_add(1);
 
-        // The three things that a client can do: answer, ask, or compare the databases itself.
+        // The three things that a client can do: answer, ask, or reconcile the databases itself.
         let open = |tag| Entry { time, is_open: true, tag };
         let answer = |until: Instant| {
             let tag = Uuid::from_u64_pair(0, until.saturating_duration_since(now).as_secs());
@@ -86,7 +88,7 @@ impl Standing {
 
         let is_comparison = entry.is_open && entry.tag.is_nil();
         match self {
-            // Another client is comparing. It may have noticed a loss and may exit before it is
+            // Another client is reconciling. It may have noticed a loss and may exit before it is
             // done, so wait for its answer. Write no request, which would hide its entry from the
             // others.
             Self::Starting | Self::Complete(_) if is_comparison => {
@@ -104,8 +106,8 @@ impl Standing {
                 (Self::Complete(now + left.min(MAX_PAUSE)), None)
             }
             Self::Waiting(Wait { asked, latest, unchanged, waited }) => {
-                // Count the heartbeats since the entry changed, and since a comparison last showed
-                // progress.
+                // Count the heartbeats since the entry changed, and since a reconciliation last
+                // showed progress.
                 let unchanged = if entry == latest { unchanged + 1 } else { 0 };
                 let waited = if is_comparison && unchanged == 0 { 0 } else { waited + 1 };
 

@@ -1,4 +1,4 @@
-//! Records which URLs have led to the server in use. Only those may follow a failover (S35).
+//! Records which URLs have led to the recorded SQL server. Only those may follow a failover (S35).
 //!
 //! A SQL URL is known by its address. The declaration and the entries of release 0.1.6 have only
 //! its `location`, which lacks the user and the parameters, so that a copy can share it. A
@@ -23,7 +23,7 @@ const BOUND: i64 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
     Unknown,
-    /// It has led to the server in use, as the URL of a pooler does.
+    /// It has led to the recorded SQL server, as the URL of a pooler does.
     Accepted,
     /// Likewise, and it differs from the declared URL only in its user or its parameters.
     AtDeclaredLocation,
@@ -72,7 +72,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    /// Records that the URL of `record` has led to the server in use.
+    /// Records that the URL of `record` has led to the recorded SQL server.
     #[boxed]
     pub(crate) async fn write_url(self, record: &'a UrlRecord) -> Result<(), StoreError> {
         for (name, entry) in &record.missing {

@@ -95,8 +95,9 @@ impl Selector<'_> {
         Ok(selection)
     }
 
-    /// Notes one node in the store's journal if its ID is [derived](is_derived_id). The start times
-    /// there are under host IDs, which then do not show where a restored store came from.
+    /// Records one node in the store's journal if its ID is made from its address and token
+    /// (`is_derived_id`). The start times there are under host IDs, which then do not show where a
+    /// restored store came from.
     async fn record_derived_node(&self) -> Result<(), StoreError> {
         let Index { store, deadline, .. } = self.index;
         let node = self.cluster.nodes.iter().copied().find(is_derived_id);

@@ -111,7 +111,7 @@ impl Ledger {
         (format!("{} came after {}", later.operation, earlier.operation), [earlier, later])
     }
 
-    /// Creates a witness for a `give` event.
+    /// Creates a `Witness` for a `give` event.
     pub(super) fn issue_witness(&self, issued: &Issued) -> Witness {
         let sequence = self.sequence_of(issued.generator);
         let first = sequence.id(issued.first);
@@ -120,7 +120,7 @@ impl Ledger {
         self.witness(issued.generator, issued.line, format!("give {first}{more}"))
     }
 
-    /// Creates a witness for a `reserve` event.
+    /// Creates a `Witness` for a `reserve` event.
     pub(super) fn reserve_witness(&self, number: u32) -> Witness {
         let Reservation { generator, old, last, sent, .. } = self.reservations[number as usize];
         let id = |position| self.sequence_of(generator).id(position);

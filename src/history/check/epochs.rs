@@ -1,4 +1,5 @@
-//! Splits a history into epochs at restores and plain writes. IDs are unique only within an epoch.
+//! Splits a history into epochs at restores and unconditional writes. IDs are unique only within an
+//! epoch.
 
 use std::collections::HashMap;
 
@@ -107,10 +108,10 @@ impl Epochs<'_> {
         (epoch + after == all).then(|| index(epoch))
     }
 
-    /// Returns the scope within which `ids` must be unique and ordered.
+    /// Returns a number for the part of the history within which `ids` must be unique and ordered.
     ///
-    /// The scope is the epoch if that is known, and otherwise the generator, which never moves
-    /// backward (S4). Generator indexes are complemented so that they cannot collide with epochs.
+    /// That is the epoch if that is known, and otherwise the generator, which never moves backward
+    /// (S4). Generator indexes are complemented so that they cannot collide with epochs.
     pub(super) fn scope(&self, generator: u32, reservation: Option<u32>, ids: Ids) -> u32 {
         if self.is_single() {
             return 0;

@@ -93,7 +93,7 @@ pub(super) struct Witness {
     pub(super) unresolved: Option<Unresolved>,
 }
 
-/// An ID that was issued between a witness's line and line `until`.
+/// An ID that was issued between the line of a `Witness` and line `until`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Unresolved {
     pub(super) id: i64,
@@ -148,7 +148,7 @@ impl Ledger {
         self.processes[at.process as usize].clock
     }
 
-    /// Creates a witness for one of a generator's lines.
+    /// Creates a `Witness` for one of a generator's lines.
     pub(super) fn witness(&self, generator: u32, line: u32, operation: String) -> Witness {
         let at = Location { line, ..self.generators[generator as usize].at };
         Witness { operation, generator, at, unresolved: None }

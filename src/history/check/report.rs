@@ -171,7 +171,7 @@ pub struct Summary {
     pub stops: u64,
     /// Faults by kind.
     pub faults: BTreeMap<String, u64>,
-    /// Reservations with an unknown epoch, because they overlap a restore or plain write or share
-    /// no clock with it. Their IDs are compared only within their generator.
+    /// Reservations with an unknown epoch, because they overlap a restore or unconditional write or
+    /// share no clock with it. Their IDs are compared only within their generator.
     pub unplaced: u64,
 }

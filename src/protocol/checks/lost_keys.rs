@@ -17,7 +17,7 @@ use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
 
 /// Returns the cause with which a key's stop also stops its sequence. Returns `None` if any client
-/// that reads the key's row finds the same problem again, and no other key is in doubt.
+/// that reads the key's row finds the same problem again, and no other key may be affected.
 pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
     let name = stop.sequence.clone();
     let (seen, found) = match &stop.cause {

@@ -155,7 +155,7 @@ impl Checks<'_> {
         start: Start,
         retry: &mut Retry,
     ) -> Result<Preparation, Error> {
-        // A note from the time of a watermark store is now outdated.
+        // A claim that is remembered from the time of a watermark store is now outdated.
         self.protocol.state.watermarks.forget_claimed();
 
         self.gather_evidence(&start.row, retry).await?;

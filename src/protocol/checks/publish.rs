@@ -64,8 +64,8 @@ impl Protocol {
 /// a restore (S39).
 ///
 /// Raises the watermarks in every location to the furthest rows that this handle knows of. If a key
-/// has lost writes, it also *marks* the parent row, which stops all keys until a recovery. Each
-/// step runs even if an earlier one has failed.
+/// has lost writes, it also flags the parent row as stopped, so that no key issues IDs until a
+/// recovery. Each step runs even if an earlier one has failed.
 #[boxed]
 pub(crate) async fn publish(
     handle: &StoreHandle,
@@ -89,8 +89,8 @@ pub(crate) async fn publish(
     let mut watermarks = state.furthest_known(identity.instance);
     let lost_keys = state.watermarks.lost_keys();
 
-    // The evidence goes first, so that a recovery that finds the mark also finds its cause. A
-    // location that hangs must leave time for the mark.
+    // The evidence goes first, so that a recovery that finds the parent row flagged as stopped also
+    // finds its cause. A location that hangs must leave time for that flag.
     let needs_mark = !lost_keys.is_empty();
     let until = if needs_mark { halfway_to(deadline) } else { deadline };
 
@@ -156,8 +156,8 @@ async fn announce(
     Ok(())
 }
 
-/// Marks the parent row that was known before the rolled-back key was read (S19). The write has
-/// no effect if the row is already marked, or has since been recovered.
+/// Flags the parent row as stopped, as it was known before the rolled-back key was read (S19). The
+/// write has no effect if the row is already flagged, or has since been recovered.
 async fn mark(
     store: &dyn Store,
     parent: &SequenceState,

@@ -1,12 +1,13 @@
 //! Stops every sequence when one of them proves that the store was restored (S39).
 //!
 //! A restore sets all rows back, but a client has evidence only for the sequences that it or its
-//! host has used. Such a sequence is the *witness* if all replicas lack one of its writes, both in
-//! the row and in the store's own table of watermarks. An edit of the row leaves that table intact.
+//! host has used. Such a sequence proves the restore if all replicas lack one of its writes, both
+//! in the row and in the store's own table of watermarks. An edit of the row leaves that table
+//! intact.
 //!
-//! Publishing the witness's loss (S19) raises the watermark again, and so removes the proof.
-//! `publish.rs`, the only caller, therefore does this file's work first, and a client that is killed
-//! during it leaves the proof for the next one.
+//! Publishing that sequence's loss (S19) raises the watermark again, and so removes the proof.
+//! `publish.rs`, the only caller, therefore does this file's work first, and a client that is
+//! killed during it leaves the proof for the next one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -109,7 +110,8 @@ fn recovery_hint() -> String {
     format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover)
 }
 
-/// Makes the sequence of `state` the witness unless there is one, and stops the others.
+/// Records the sequence of `state` as the one that proves the restore, unless another does, and
+/// stops the others.
 async fn stop_others(
     handle: &StoreHandle,
     restore: &mut Restore,
@@ -125,7 +127,8 @@ async fn stop_others(
 
     let witness = restore.witness.as_ref().filter(|witness| witness.is_current());
     if let Some(first) = witness.filter(|witness| !Arc::ptr_eq(&witness.state, state)) {
-        // The first witness stops all others, but the restore may yet bring its own row back.
+        // The first sequence to prove the restore stops all others, but the restore may yet bring
+        // its own row back.
         if is_new {
             handle.locations().journal(deadline).stop_after_restore(&first.state.sequence).await?;
         }
@@ -146,7 +149,7 @@ async fn stop_others(
     if is_new || (is_behind && loss.is_unpublished) {
         restore.stopped.clear();
     }
-    // The published watermark will stop the witness, unless its row has reached the same value.
+    // The published watermark will stop this sequence, unless its row has reached the same value.
     if is_behind {
         restore.stopped.insert(sequence.clone());
     }

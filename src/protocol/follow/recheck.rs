@@ -65,7 +65,8 @@ impl Recheck {
 fn cause_to_recheck(store: &StoreHandle, name: &SequenceName) -> Option<StopCause> {
     let stop = store.tracked(name)?.check().err()?;
     let can_end = match &stop.cause {
-        // This client has marked the parent row, so every new process is refused too (S19).
+        // This client has flagged the parent row as stopped, so every new process is refused too
+        // (S19).
         StopCause::KeyRolledBack { .. } => false,
         StopCause::Corrupt(_) => true,
         cause => cause.is_loss(),

@@ -418,7 +418,7 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
 
     if found.is_per_key() {
         // The parent row of a per-key sequence issues no IDs. Its timestamp changes only when it is
-        // *marked* to stop all clients until a recovery (S19).
+        // flagged as stopped, which holds for all clients until a recovery (S19).
         let is_marked = found.is_awaiting_recovery() && !seen.is_awaiting_recovery();
         return is_marked.then_some(StopCause::AwaitingRecovery);
     }

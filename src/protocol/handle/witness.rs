@@ -24,7 +24,7 @@ pub(crate) struct Restore {
     pub(crate) unannounced: BTreeSet<SequenceName>,
 }
 
-/// The sequence on whose evidence the others are stopped.
+/// The sequence that proves the restore, and on whose evidence the others are stopped.
 #[derive(Debug)]
 pub(crate) struct Witness {
     pub(crate) state: Arc<SequenceState>,

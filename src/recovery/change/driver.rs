@@ -234,7 +234,7 @@ impl Driver {
     }
 
     /// Carries out one step of the plan. [`ChangeStep`] describes the purpose of each.
-    /// `on_progress` receives the number of rows that a comparison has done.
+    /// `on_progress` receives the number of rows that a reconciliation has done.
     #[boxed]
     async fn take(
         &mut self,

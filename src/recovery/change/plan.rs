@@ -21,7 +21,7 @@ pub(super) struct Recorded {
     pub(super) has_ceilings: bool,
     /// Whether the store has no rows.
     pub(super) is_empty: bool,
-    /// The protection in the store's note.
+    /// What the protection's row in `lseq_meta` says.
     pub(super) note: Option<Declaration>,
     /// The protection whose declaration the store has lost, as after a `TRUNCATE`.
     pub(super) lost: Option<Declaration>,
@@ -108,7 +108,7 @@ pub(super) enum ChangeStep {
     AwaitClients,
     /// Gives the store and its declared watermark store whatever only the other one has.
     Reconcile,
-    /// Notes the protection outside the journal, so that a later loss of its declaration shows.
+    /// Records the protection outside the journal, so that a later loss of its declaration shows.
     Note(Declaration),
 }
 
@@ -166,7 +166,8 @@ impl Recorded {
             Choice::Skip { allows_keys, .. } if entry.choice != self.skip(allows_keys) => {
                 Some(Declaration::Skip { allows_keys })
             }
-            // The note is written last, so the command that chose this may have been interrupted.
+            // The protection's row in `lseq_meta` is written last, so the command that chose this
+            // may have been interrupted.
             choice => {
                 let is_noted = !self.is_cluster || self.note == Some(choice.declaration());
                 let is_complete = is_kept && (is_noted || entry.is_suspended);

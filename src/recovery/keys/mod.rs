@@ -1,6 +1,6 @@
 //! Recovery of the keys of a per-key sequence.
 //!
-//! The evidence is the keys' watermarks and the caller's values. Keys have no reservation records.
+//! A recovery uses the keys' watermarks and the caller's values. Keys have no reservation records.
 
 mod advance;
 mod table;

@@ -13,7 +13,7 @@ use crate::recovery::{
 };
 use crate::values::{Definition, SequenceName};
 
-/// Whether to scan the tables of a sequence that is not in doubt.
+/// Whether to scan the tables of a sequence that is not known to need a margin.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tables {
     ScanIfNeeded,

@@ -77,7 +77,7 @@ impl<I: Input> RecoveryRun<I> {
         kinds.into_iter().map(InputKind::options).collect()
     }
 
-    /// Adds this run's inputs to those in the journal, for each sequence that is in doubt.
+    /// Adds this run's inputs to those in the journal, for each sequence that awaits a recovery.
     pub(super) async fn record_inputs(&mut self) -> Result<(), Error> {
         let Self { catalog, facts, decision: Decision { sequences, .. }, .. } = self;
         let with_new_inputs = |Planned { name, plan, .. }: &Planned| {

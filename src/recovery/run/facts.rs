@@ -38,7 +38,7 @@ pub(super) struct Examined {
 }
 
 impl Facts {
-    /// Returns the premises of a sequence, unless a loss in another one puts it in doubt.
+    /// Returns the premises of a sequence, unless a loss in another one may have affected it too.
     pub(super) fn premises(
         &self,
         request: Request,

@@ -62,7 +62,7 @@ impl<I: Input> RecoveryRun<I> {
         let others = scope.inventory.names.difference(&first).cloned().collect();
         self.examine_others(&others, &scope, servers).await?;
 
-        // A sequence that another's loss puts in doubt needs its tables and all of its keys.
+        // A sequence that another's loss may have affected needs its tables and all of its keys.
         let sequences = decide(&self.facts, request)?.sequences;
         let premises: Vec<_> = sequences.into_iter().map(|it| (it.name, it.premises)).collect();
         self.scan_tables_in_doubt(&premises).await;

@@ -1,7 +1,7 @@
 //! The journal's entries for the sequences that have yet to move by the margin.
 //!
 //! Recovering a sequence erases its proof of lost writes, so a later run could not tell that the
-//! others are still in doubt. Clients refuse a sequence while its entry is open (S27).
+//! others are still awaiting a recovery. Clients refuse a sequence while its entry is open (S27).
 //!
 //! The sequences that an unfinished recovery has moved are back in service. A restore can set them
 //! back and leave these entries as they are, so only the operator can say whether a later run
@@ -142,8 +142,8 @@ impl Margins {
         Ok(())
     }
 
-    /// Records that a recovery has begun, and stops its sequences that are in doubt until they have
-    /// moved by the margin.
+    /// Records that a recovery has begun, and stops its sequences that need the margin until they
+    /// have moved by it.
     pub(super) async fn open(
         &mut self,
         catalog: &Catalog,

@@ -25,7 +25,7 @@ const CASES: [(&str, &str, &str); 30] = [
     ("healthy-scanned", "", "unanswered"),
     ("healthy", "complete", "keep 100"),
     ("healthy", "incomplete", "advance 1000000100"),
-    // One loss puts all sequences in doubt, but a strict one gets no gap without an answer.
+    // One loss may have affected all sequences, but a strict one gets no gap without an answer.
     ("healthy lost!", "", "advance 1000000100, advance 1000000150"),
     ("healthy lost!", "complete", "-, advance 151"),
     ("lost strict", "", "unanswered, unanswered"),

@@ -59,7 +59,7 @@ impl ProtectionNote for CqlStore {
 
     fn write_note<'a>(&'a self, protection: &'a str, deadline: Instant) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            // The write is not applied only if the note is already right.
+            // The write is not applied only if the protection's row is already right.
             let values = (protection, protection);
             self.executor.write(Action::WriteProtection, None, values, deadline).await.map(drop)
         })

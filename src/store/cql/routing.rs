@@ -118,7 +118,7 @@ impl Route {
             add_candidates(&mut candidates, replicas(cluster, table, token, any_datacenter));
         }
 
-        // A target is a node and an optional shard. These nodes need no particular shard.
+        // A `Target` is a node and an optional shard. These nodes need no particular shard.
         let mut nodes: Vec<_> = cluster.get_nodes_info().iter().map(|node| (node, None)).collect();
         if let Some((_, token)) = partition {
             rank(&mut nodes, token);

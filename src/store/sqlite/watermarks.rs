@@ -43,7 +43,7 @@ pub(super) fn swap_and_raise(
 
     if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) {
         let row = expected.changed(change);
-        // A move of a parent row reserves nothing: it marks the sequence as stopped (S23).
+        // A move of a parent row reserves nothing: it flags the sequence as stopped (S19).
         if !row.is_key() && !row.is_per_key() {
             raise(connection, OWN_SCOPE, name, &DurableWatermark::new(row, Uuid::nil()))?;
         }

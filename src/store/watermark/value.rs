@@ -21,8 +21,8 @@ pub struct DurableWatermark {
 }
 
 impl DurableWatermark {
-    /// Creates the watermark for `row`. Write times, the dropped flag and the mark of a parent row
-    /// are not kept.
+    /// Creates the watermark for `row`. Write times and the flags of a dropped row or a stopped
+    /// parent row are not kept.
     pub fn new(mut row: Row, instance: Uuid) -> Self {
         if row.is_per_key() {
             row.timestamp.node = Uuid::nil();

@@ -23,8 +23,8 @@ struct Claimed {
 impl Checker for Ranges {
     /// Reports reservations that overlap, although each generator has taken the range as its own.
     ///
-    /// A restore or a plain write starts a new epoch, in which ranges may repeat. Reservations are
-    /// therefore compared only within one sequence and epoch.
+    /// A restore or an unconditional write starts a new epoch, in which ranges may repeat.
+    /// Reservations are therefore compared only within one sequence and epoch.
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
         let boundaries = Boundaries::of(ledger);
         let mut claimed: Vec<Vec<Claimed>> = ledger.sequences.iter().map(|_| Vec::new()).collect();

@@ -62,7 +62,7 @@ impl Checker for Unique {
             let epochs = boundaries.epochs(ledger, sequence);
             let mut runs = std::mem::take(self.runs.at(sequence));
 
-            // IDs may repeat after a restore, which starts a new epoch. Until now, the scope of a
+            // IDs may repeat after a restore, which starts a new epoch. Until now, the `scope` of a
             // run was its reservation. All faults are known now, so replace that with its epoch.
             for run in &mut runs {
                 let reservation = (run.scope != NONE).then_some(run.scope);

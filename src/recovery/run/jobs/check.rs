@@ -6,7 +6,8 @@ use crate::recovery::run::{Input, RecoveryRun};
 use crate::values::SequenceName;
 
 impl<I: Input> RecoveryRun<I> {
-    /// Returns the sequences that wait for a recovery, but cast no doubt on the others.
+    /// Returns the sequences that wait for a recovery, but do not suggest that the others have lost
+    /// writes.
     pub fn stopped_alone(&self) -> impl Iterator<Item = &SequenceName> {
         let stopped = self.decision.sequences.iter().filter(|it| {
             self.facts.margins.is_open(&it.name)

@@ -1,7 +1,7 @@
 //! Recovers a store that may have lost writes.
 //!
 //! A crash or a restore rarely affects only one sequence. Unless the evidence is complete, a loss
-//! in any sequence therefore puts all of them in doubt, and each moves by the margin.
+//! in any sequence may therefore have affected all of them, and each moves by the margin.
 
 use tokio::time::Instant;
 
@@ -17,7 +17,8 @@ use crate::recovery::run::steps::Step;
 use crate::recovery::run::{Input, RecoveryRun};
 use crate::recovery::{Action, Concern, Plan};
 
-/// Decides which sequences are in doubt, and whether that needs an answer from the operator.
+/// Decides which sequences may have lost writes that no evidence shows, and whether that needs an
+/// answer from the operator.
 pub(in crate::recovery::run) fn decide(decision: &mut Decision, facts: &Facts, answers: Answers) {
     let Decision { sequences, has_new_loss, is_unanswered, .. } = decision;
     let has_all_evidence = |it: &Planned| it.is(|plan| !plan.evidence.may_be_incomplete());
@@ -60,7 +61,7 @@ pub(in crate::recovery::run) fn decide(decision: &mut Decision, facts: &Facts, a
     }
 }
 
-/// Returns whether doubt would put a gap that the operator has not chosen into numbers that are
+/// Returns whether a margin would put a gap that the operator has not chosen into numbers that are
 /// meant to be consecutive.
 fn would_gain_gaps(plan: &Plan) -> bool {
     let is_chosen = plan.premises.margin().is_some() && plan.is_behind();

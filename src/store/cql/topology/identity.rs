@@ -13,8 +13,8 @@ pub(super) fn is_numbered(host_id: Uuid) -> bool {
     host_id.as_u64_pair().0 == NUMBERED_PREFIX
 }
 
-/// Returns the host ID of `node` or, if that is not unique, an ID that is derived from its address
-/// and its first token. A restore can keep the tokens, and another network can have the address.
+/// Returns the host ID of `node` or, if that is not unique, an ID that is made from its address and
+/// its first token. A restore can keep the tokens, and another network can have the address.
 pub(super) fn unique_id(node: &Node, driver: &ClusterState) -> Uuid {
     if !is_numbered(node.host_id) {
         return node.host_id;
