@@ -31,8 +31,8 @@ pub(super) async fn alter(catalog: &Catalog, alteration: &Alteration) -> Result<
 
 /// Alters several sequences, which share one wait for the disks.
 ///
-/// If one of them cannot have the new settings, nothing is changed. Only a failure of the store or a
-/// concurrent change can leave the request half done.
+/// If one of them cannot have the new settings, nothing is changed. Only a failure of the store or
+/// a concurrent change can leave the request half done.
 #[boxed]
 pub async fn alter_all(
     catalog: &Catalog,

@@ -76,8 +76,8 @@ async fn finish_recreation(
     advanced: Advanced,
 ) -> Result<(), Error> {
     if advanced.before.is_some() {
-        // A revival closes the journal entry of the drop, which must survive a crash too. An earlier
-        // call may have been interrupted during this wait.
+        // A revival closes the journal entry of the drop, which must survive a crash too. An
+        // earlier call may have been interrupted during this wait.
         admission.leave(vec![name.clone()]).await?;
     }
     let Some(row) = admission.await_room(name, Need::default()).await? else { return Ok(()) };

@@ -159,8 +159,8 @@ impl Creation {
         NewSequence::new(name, self.definition, self.is_per_key)
     }
 
-    /// Fails if [`write`](Self::write) would refuse the name, and returns the sequence if it exists.
-    /// Creates nothing.
+    /// Fails if [`write`](Self::write) would refuse the name, and returns the sequence if it
+    /// exists. Creates nothing.
     #[boxed]
     async fn check(self, catalog: &Catalog, name: &SequenceName) -> Result<Option<Created>, Error> {
         admission::await_replicas(catalog, name).await?;
@@ -248,7 +248,8 @@ impl Creation {
         Err(Error::DefinitionMismatch { sequence, expected, found: row.definition() })
     }
 
-    /// Waits until the row and its first ceiling are on disk (S33). Keys never skip, so they need no wait.
+    /// Waits until the row and its first ceiling are on disk (S33). Keys never skip, so they need
+    /// no wait.
     #[boxed]
     async fn await_disk(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
         if self.is_per_key {

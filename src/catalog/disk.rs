@@ -1,6 +1,7 @@
 //! Waits until what a command has recorded is on the cluster's disks (S36).
 //!
-//! With `skip-ahead` and a periodic commit log, `admission.rs` waits in `skip/operation.rs` instead.
+//! With `skip-ahead` and a periodic commit log, `admission.rs` waits in `skip/operation.rs`
+//! instead.
 
 use std::time::Duration;
 

@@ -222,8 +222,8 @@ impl Catalog {
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
     ///
     /// Generators on the same store handle discard buffered IDs up to that ID. Other clients are
-    /// [notified](Self::notice_error), even if the row does not move. Until they see the notice, they
-    /// still issue the IDs they have buffered.
+    /// [notified](Self::notice_error), even if the row does not move. Until they see the notice,
+    /// they still issue the IDs they have buffered.
     ///
     /// With `skip-ahead`, an advance beyond the sequence's ceiling first waits for the cluster's
     /// disks, which delays no other client.

@@ -6,9 +6,9 @@
 //!
 //! 1. **Every range is claimed** (S29, `gate.rs`). After its write to the row, a client moves the
 //!    watermark to the end of its range with one conditional write, provided that the watermark has
-//!    not passed the start (`request.rs`). It issues the IDs only after a definite response that this
-//!    very write was committed. It burns the range if the reads after that commit show that the
-//!    sequence was dropped, stopped or recreated.
+//!    not passed the start (`request.rs`). It issues the IDs only after a definite response that
+//!    this very write was committed. It burns the range if the reads after that commit show that
+//!    the sequence was dropped, stopped or recreated.
 //! 2. **After a loss, the claim fails.** Suppose that the row goes back, and two clients both win
 //!    101 to 200 in it. The first claim moves the watermark to 200. The second requires it to be at
 //!    most 100, and fails. The same holds for any two ranges that overlap, whenever the loss occurs

@@ -1,8 +1,8 @@
 //! Repairs the sequences that have stopped on a running client, and lets them continue (S30).
 //!
 //! A reservation normally repairs its row itself. A sequence stops instead if the client did not
-//! yet know of the watermark store, or if the repair was impossible at the time. A stop is permanent
-//! on the client's handle (S5), so the repair runs on a new one.
+//! yet know of the watermark store, or if the repair was impossible at the time. A stop is
+//! permanent on the client's handle (S5), so the repair runs on a new one.
 
 use std::time::Duration;
 
@@ -103,7 +103,8 @@ async fn repair_or_stop(catalog: &Catalog, name: &SequenceName) -> Result<Outcom
             return Ok(Outcome::Dropped);
         }
         Verdict::Continue => {
-            // An operator's recovery may have ended since the first attempt, and must not be undone.
+            // An operator's recovery may have ended since the first attempt, and must not be
+            // undone.
             if repair(&protocol, IfDropped::Leave, deadline).await?.is_some() {
                 return Ok(Outcome::Repaired);
             }

@@ -74,7 +74,8 @@ fn limit_of(replicas: usize) -> usize {
     if replicas < 2 { 1 } else { (replicas / 2).max(2) }
 }
 
-/// Returns how many replicas any two quorums share. If that many lose a write, a quorum can lack it.
+/// Returns how many replicas any two quorums share. If that many lose a write, a quorum can lack
+/// it.
 pub(super) fn quorum_overlap(replicas: usize) -> usize {
     2 - replicas % 2
 }

@@ -43,7 +43,8 @@ pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A request gets half of this, so a hung node does not make the view of the others too old.
 pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long callers wait, in addition to their timeout, until the cluster regards a dead node as down.
+/// How long callers wait, in addition to their timeout, until the cluster regards a dead node as
+/// down.
 pub(crate) const MAX_DETECTION: Duration = Duration::from_secs(35);
 
 pub(crate) const UNREACHABLE_HINT: &str = "check that those nodes are running and that this host \

@@ -49,7 +49,8 @@ pub(crate) struct Restarts {
     pub(crate) ring: Option<Arc<Ring>>,
     /// The checksum of a ring such that all restarts in earlier rings have been dealt with.
     pub(crate) recorded_ring: Option<Uuid>,
-    /// Whether the next poll may show several replacements at once, because no client has seen them.
+    /// Whether the next poll may show several replacements at once, because no client has seen
+    /// them.
     pub(crate) has_departed_nodes: bool,
     /// Whether some unwatched rows would skip and continue if the silent nodes stayed down.
     pub(crate) can_skip_silent_nodes: bool,

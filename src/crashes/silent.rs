@@ -4,8 +4,8 @@
 //! that before it responds to clients. Their rows therefore wait, normally until the nodes report
 //! their start times.
 //!
-//! Waiting would be an outage for rows that still have a quorum. Once the cluster has confirmed that
-//! the hidden nodes are down, they count as a possible loss instead, and those rows skip.
+//! Waiting would be an outage for rows that still have a quorum. Once the cluster has confirmed
+//! that the hidden nodes are down, they count as a possible loss instead, and those rows skip.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -51,7 +51,8 @@ impl Uptimes {
         nodes.into_keys().collect()
     }
 
-    /// Counts the uptimes from when other clients have `recorded` the same runs, if that is earlier.
+    /// Counts the uptimes from when other clients have `recorded` the same runs, if that is
+    /// earlier.
     pub(crate) fn add_recorded(&mut self, recorded: &BTreeMap<Uuid, NodeStatus>) {
         for (id, node) in &mut self.responding {
             if let Some(record) = recorded.get(id)

@@ -179,7 +179,8 @@ impl Decisions {
         self.has_restore_sign.then(stop).or(stored)
     }
 
-    /// Returns whether the cluster itself shows a restore that this sequence has yet to recover from.
+    /// Returns whether the cluster itself shows a restore that this sequence has yet to recover
+    /// from.
     pub(crate) fn has_restore_sign(&self) -> bool {
         self.has_restore_sign
     }

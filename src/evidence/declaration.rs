@@ -22,8 +22,8 @@ pub(crate) const DECLARATION_LIFETIME: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Declaration {
-    /// Nothing protects the store. That suits a store that syncs every write, such as a SQLite file.
-    /// On a cluster, it must be chosen explicitly, and a crash can then repeat IDs.
+    /// Nothing protects the store. That suits a store that syncs every write, such as a SQLite
+    /// file. On a cluster, it must be chosen explicitly, and a crash can then repeat IDs.
     #[default]
     Off,
     /// Every range is claimed in the watermark store.

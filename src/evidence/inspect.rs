@@ -93,7 +93,8 @@ impl Locations {
         Ok((names, failures))
     }
 
-    /// Returns the watermarks that this host ignores, because their cluster looks like a copy (S41).
+    /// Returns the watermarks that this host ignores, because their cluster looks like a copy
+    /// (S41).
     pub(crate) async fn read_copies(
         &self,
         deadline: Instant,

@@ -163,8 +163,8 @@ impl<'a> Journal<'a> {
         })
     }
 
-    /// Returns whether the store's sequences must have ceilings, even if it has lost its declaration
-    /// (S33).
+    /// Returns whether the store's sequences must have ceilings, even if it has lost its
+    /// declaration (S33).
     pub(crate) async fn keeps_ceilings(self) -> Result<bool, StoreError> {
         if self.locations.store.ceilings().is_none() {
             return Ok(false);

@@ -132,8 +132,8 @@ impl Contender {
         Ok(declarations.current().is_some_and(|entry| entry.choice.is_skip()))
     }
 
-    /// Returns whether the grant of `lease`, which has followed `poll`, may be used. One with a long
-    /// TTL first waits for the disks (L12).
+    /// Returns whether the grant of `lease`, which has followed `poll`, may be used. One with a
+    /// long TTL first waits for the disks (L12).
     pub(super) async fn may_use(&self, lease: &Lease, poll: &Poll) -> bool {
         let name = lease.name();
         let uptimes = Uptimes::of(&poll.nodes, name);

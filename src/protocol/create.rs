@@ -129,7 +129,8 @@ impl Protocol {
     }
 
     /// Fails if `row` would repeat IDs that this host has issued from dropped tables on the same
-    /// nodes, unless the user has chosen its start. A store without a protection is a throwaway one.
+    /// nodes, unless the user has chosen its start. A store without a protection is a throwaway
+    /// one.
     #[boxed]
     async fn check_not_former(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         let definition = row.definition();

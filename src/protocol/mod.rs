@@ -258,8 +258,9 @@ impl Protocol {
         }
     }
 
-    /// Sends one conditional write from `old` to `target`, and decides whether this client may issue
-    /// the range. These are steps 3 to 6 at the top of this file. `pending` records the outcome.
+    /// Sends one conditional write from `old` to `target`, and decides whether this client may
+    /// issue the range. These are steps 3 to 6 at the top of this file. `pending` records the
+    /// outcome.
     #[boxed]
     async fn attempt(
         &self,

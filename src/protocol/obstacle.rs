@@ -6,8 +6,8 @@ use crate::store::Row;
 use crate::text::visible_name;
 use crate::values::SequenceName;
 
-/// Completes the advice for a row that is behind its evidence, in a store that skips ahead. A command
-/// that only reports must not make the skip itself, because that could hide a restore.
+/// Completes the advice for a row that is behind its evidence, in a store that skips ahead. A
+/// command that only reports must not make the skip itself, because that could hide a restore.
 pub const AFTER_ONLY_A_CRASH: &str = "If the cluster has only crashed or restarted, and nothing was \
     restored, first start a client: it skips ahead, and only what is still reported then needs a \
     recovery";

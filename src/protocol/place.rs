@@ -175,7 +175,8 @@ impl<'a> Place<'a> {
         let turns_seen = self.most_ahead - self.ahead;
         let pace = (self.arrived.elapsed() / (turns_seen + 1)).clamp(MIN_PACE, MAX_PACE);
 
-        // Only the ticket of a kept turn comes close to expiring. Any other turn may be almost over.
+        // Only the ticket of a kept turn comes close to expiring. Any other turn may be almost
+        // over.
         let left = self.front.map(|front| front.ticket.expiry.saturating_sub(self.clock.now()));
         let current = match left.filter(|left| *left <= MAX_TURN + GRACE) {
             Some(left) => left.saturating_sub(GRACE).clamp(MIN_PACE / 2, MAX_NAP),

@@ -95,7 +95,8 @@ pub(super) async fn end_stop(
         .with_journal(|journal| journal.of(instances).close(Kind::Margin, name, tag))
         .await?;
 
-    // The open entry has kept followers from resuming after the notice of the recovery itself (S20).
+    // The open entry has kept followers from resuming after the notice of the recovery itself
+    // (S20).
     if (stop.is_some() || has_sign)
         && let Err(error) = catalog.post(NoticeKind::Change, name).await
     {

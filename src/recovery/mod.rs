@@ -1,7 +1,7 @@
 //! Recovery of sequences after a crash, a restore or the loss of a store.
 //!
-//! A [`Recovery`] compares every row with the surviving evidence of reserved IDs, and moves the rows
-//! past that evidence. See `docs/guides/recovery.md` for the procedures.
+//! A [`Recovery`] compares every row with the surviving evidence of reserved IDs, and moves the
+//! rows past that evidence. See `docs/guides/recovery.md` for the procedures.
 //!
 //! [`declare`] chooses a protection, with which clients recover by themselves.
 

@@ -220,8 +220,8 @@ impl RecoveryOptions {
     /// Declares that the store to which the sequences were moved is lost, and that its clients have
     /// stopped. If that is wrong, both stores issue the same IDs.
     ///
-    /// A moved sequence can then be [revived](Self::revive) without a backup of that store. It still
-    /// needs its last issued ID from [`Source::Operator`], or evidence that is declared
+    /// A moved sequence can then be [revived](Self::revive) without a backup of that store. It
+    /// still needs its last issued ID from [`Source::Operator`], or evidence that is declared
     /// [incomplete](Self::complete).
     pub fn new_store_lost(mut self, enabled: bool) -> Self {
         self.answers.new_store_lost = enabled;

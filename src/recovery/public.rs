@@ -67,8 +67,8 @@ impl Recovery {
     ///
     /// # Errors
     ///
-    /// Fails if the store cannot be read, or has an [unfinished](Self::unfinished) recovery that the
-    /// options do not account for. A problem with one sequence appears in its plan instead.
+    /// Fails if the store cannot be read, or has an [unfinished](Self::unfinished) recovery that
+    /// the options do not account for. A problem with one sequence appears in its plan instead.
     pub async fn plan(&mut self) -> Result<(), Error> {
         self.0.plan().await
     }

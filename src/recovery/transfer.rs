@@ -487,8 +487,8 @@ async fn depart_dropped(source: &Catalog, name: &SequenceName, tag: Uuid) -> Res
     depart.await
 }
 
-/// Returns the final state of a dropped sequence and, if it is per-key, the claims of its keys. S29:
-/// the store may have lost a claimed range since the move began.
+/// Returns the final state of a dropped sequence and, if it is per-key, the claims of its keys.
+/// S29: the store may have lost a claimed range since the move began.
 async fn read_claims(
     source: &Catalog,
     sequence: &Transferred,

@@ -138,8 +138,8 @@ impl SequenceBuilder {
     /// Within these limits, [`Adaptive`] sizes each block to last ten seconds.
     ///
     /// In a store that skips ahead after a crash, a block takes only a share of the IDs below the
-    /// sequence's ceiling. It can then be smaller than the default minimum, but not than one that you
-    /// set.
+    /// sequence's ceiling. It can then be smaller than the default minimum, but not than one that
+    /// you set.
     pub fn block_sizes(mut self, ids: RangeInclusive<u64>) -> Self {
         self.blocks = BlockSizing::Between(ids);
         self
@@ -205,10 +205,10 @@ impl SequenceBuilder {
     /// Once a [`Client`](crate::Client) has found a database down for this long, calls that find no
     /// buffered ID wait only half a second.
     ///
-    /// In a store that skips ahead after a crash, the time that a call waits for the cluster's disks
-    /// does not count. Nor does the time until the cluster regards a dead replica as down. Such a
-    /// wait takes about 20 seconds with Cassandra's default settings, and a call gets time for at
-    /// most three.
+    /// In a store that skips ahead after a crash, the time that a call waits for the cluster's
+    /// disks does not count. Nor does the time until the cluster regards a dead replica as down.
+    /// Such a wait takes about 20 seconds with Cassandra's default settings, and a call gets time
+    /// for at most three.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self

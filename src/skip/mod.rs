@@ -1,15 +1,16 @@
 //! The protection `skip-ahead`: no ID is issued beyond a ceiling that is on disk, and after a
 //! possible loss of writes, the sequence continues from that ceiling.
 //!
-//! A node acknowledges a write before it is on disk, so a crash can set a row back, and no surviving
-//! client may know how far. The ceiling is raised ahead of demand, so it has time to reach the disks.
+//! A node acknowledges a write before it is on disk, so a crash can set a row back, and no
+//! surviving client may know how far. The ceiling is raised ahead of demand, so it has time to
+//! reach the disks.
 //!
 //! # One crash, in order
 //!
-//! 1. **Before the crash, each row stays below its ceiling** (S33). A reservation reads the ceiling,
-//!    and is sent only if it ends within the part that is on disk (`gate.rs`). Otherwise its caller
-//!    raises the ceiling (`renewal.rs`) and waits (`waits.rs`), while the other callers continue.
-//!    After a reservation, the client raises the ceiling if that is due (`pacing.rs`).
+//! 1. **Before the crash, each row stays below its ceiling** (S33). A reservation reads the
+//!    ceiling, and is sent only if it ends within the part that is on disk (`gate.rs`). Otherwise
+//!    its caller raises the ceiling (`renewal.rs`) and waits (`waits.rs`), while the other callers
+//!    continue. After a reservation, the client raises the ceiling if that is due (`pacing.rs`).
 //! 2. **A client notices that replicas were down together.** `watch.rs` polls the start times of
 //!    the nodes, and passes them to the `Guard` (`guard/`), which lets `crate::crashes` judge them.
 //!    A possible loss ends the current `Era` (S24).
@@ -42,15 +43,16 @@
 //! # Assumptions and limits
 //!
 //! A write counts as on disk once its replicas have acknowledged another one a sync time later
-//! (`renewal.rs`). The polls assume that no node crashes and serves again within 3 seconds, for which a
-//! poll stays valid, and that no proxy stands between them and the nodes (`proxy.rs`). The nodes'
-//! clocks need not agree.
+//! (`renewal.rs`). The polls assume that no node crashes and serves again within 3 seconds, for
+//! which a poll stays valid, and that no proxy stands between them and the nodes (`proxy.rs`). The
+//! nodes' clocks need not agree.
 //!
-//! A sequence stops instead of skipping if anything shows IDs beyond its ceiling, or if a replacement
-//! may have removed the only copy of that (`worker/only_copy.rs`). The keys of a per-key sequence
-//! cannot skip, because their numbers should be consecutive. They are refused unless every node syncs
-//! each write or the operator has allowed unsafe keys. Neither such keys nor a restore, which sets the
-//! ceiling back too, are covered: a client only stops if it finds the row behind a watermark.
+//! A sequence stops instead of skipping if anything shows IDs beyond its ceiling, or if a
+//! replacement may have removed the only copy of that (`worker/only_copy.rs`). The keys of a
+//! per-key sequence cannot skip, because their numbers should be consecutive. They are refused
+//! unless every node syncs each write or the operator has allowed unsafe keys. Neither such keys
+//! nor a restore, which sets the ceiling back too, are covered: a client only stops if it finds the
+//! row behind a watermark.
 
 mod crash_recovery;
 mod gate;

@@ -21,8 +21,8 @@ use crate::runtime::{BoxFuture, boxed};
 use crate::store::Row;
 use crate::values::SequenceName;
 
-/// How long a command works on a pass, or on the skips of other sequences. It leaves the rest to the
-/// next client.
+/// How long a command works on a pass, or on the skips of other sequences. It leaves the rest to
+/// the next client.
 const MAX_WORK: Duration = Duration::from_secs(60);
 
 /// An operation that began when no skip was due.

@@ -104,8 +104,8 @@ impl Pacing for SkipAhead {
 }
 
 impl SkipAhead {
-    /// Returns until when the reservations of this sequence wait, or have waited, for the cluster to
-    /// regard a silent replica as down (S42).
+    /// Returns until when the reservations of this sequence wait, or have waited, for the cluster
+    /// to regard a silent replica as down (S42).
     pub(super) fn replica_wait(&self, name: &SequenceName) -> Option<Instant> {
         // With any other obstacle, the cluster's verdict on a silent node would not help.
         self.guard.admit(Some(name)).ok()??;

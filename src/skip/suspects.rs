@@ -56,9 +56,9 @@ impl Waits {
         }
     }
 
-    /// Begins new waits for these `nodes`, because reads that were `sent` after the earlier ones have
-    /// stalled. A node can start and die again without responding to a poll. A wait that has ended in
-    /// failure is not repeated, because that is an outage.
+    /// Begins new waits for these `nodes`, because reads that were `sent` after the earlier ones
+    /// have stalled. A node can start and die again without responding to a poll. A wait that has
+    /// ended in failure is not repeated, because that is an outage.
     fn begin_again(&mut self, nodes: &BTreeSet<Uuid>, sent: Instant) {
         for (_, wait) in self.0.iter_mut().filter(|(id, _)| nodes.contains(id)) {
             if wait.end <= sent && (wait.has_ended || !wait.is_logged) {

@@ -77,7 +77,8 @@ impl Renewal<'_> {
         Instant::now() + TRIES * self.guard.sync_timeout()
     }
 
-    /// Renews the ceiling once a poll `is_ready`, or [has news](Self::has_news). Retries until `end`.
+    /// Renews the ceiling once a poll `is_ready`, or [has news](Self::has_news). Retries until
+    /// `end`.
     async fn renew_when(
         &mut self,
         is_ready: impl Fn(&Self, Replicas) -> bool,
@@ -99,8 +100,8 @@ impl Renewal<'_> {
 }
 
 impl Guard {
-    /// Waits until `rows` are on disk, each with a ceiling ahead of it. In an era for all rows, also
-    /// waits for the entries that this client has written to the journal.
+    /// Waits until `rows` are on disk, each with a ceiling ahead of it. In an era for all rows,
+    /// also waits for the entries that this client has written to the journal.
     #[boxed]
     pub(super) async fn await_disk(
         &self,

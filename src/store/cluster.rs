@@ -49,7 +49,8 @@ pub trait ClusterBackend: Sync {
         None
     }
 
-    /// Returns the table of ceilings, or `None` if no crash can set a row back, as on ScyllaDB (S33).
+    /// Returns the table of ceilings, or `None` if no crash can set a row back, as on ScyllaDB
+    /// (S33).
     fn ceilings(&self) -> Option<&dyn Ceilings>;
 
     /// Returns where the signs of a restore come from, or `None` if the cluster shows none (S43).

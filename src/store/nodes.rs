@@ -89,7 +89,8 @@ impl Nodes {
         }
     }
 
-    /// Returns the number of replicas of a partition that [these nodes](Self::replicas_of) may hold.
+    /// Returns the number of replicas of a partition that [these nodes](Self::replicas_of) may
+    /// hold.
     pub(crate) fn replica_count(&self, holders: &BTreeSet<Uuid>) -> usize {
         if self.ring.is_some() { holders.len() } else { self.replicas }
     }
@@ -224,7 +225,8 @@ impl NodeStatus {
 
     /// Returns whether the node has not restarted since an `earlier` status or record.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
-        // A record without an ID has only the generation, which is frozen while it is in the future.
+        // A record without an ID has only the generation, which is frozen while it is in the
+        // future.
         let matches_old_record = earlier.run == Run { id: None, ..self.run };
         earlier.run == self.run || (matches_old_record && !self.has_future_generation())
     }

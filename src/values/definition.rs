@@ -394,8 +394,8 @@ impl DefinitionBuilder {
 
     /// Sets how many IDs a crash of the cluster may skip. Defaults to [`Headroom::Automatic`].
     ///
-    /// This applies only when the sequence is created, and is not compared with an existing one. Use
-    /// [`Catalog::set_headroom`](crate::Catalog::set_headroom) to change it.
+    /// This applies only when the sequence is created, and is not compared with an existing one.
+    /// Use [`Catalog::set_headroom`](crate::Catalog::set_headroom) to change it.
     pub fn headroom(mut self, headroom: Headroom) -> Self {
         self.headroom = headroom;
         self

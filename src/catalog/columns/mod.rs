@@ -5,7 +5,8 @@
 //! under `[columns]`. For a sequence without an entry, they are guessed from its name.
 //!
 //! A creation is refused if one of these columns has an ID that the sequence could issue. If a
-//! column cannot be read, only the user knows where its IDs end, and says so with an explicit start.
+//! column cannot be read, only the user knows where its IDs end, and says so with an explicit
+//! start.
 
 #[cfg(feature = "cassandra")]
 mod cluster;

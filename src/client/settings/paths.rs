@@ -82,8 +82,8 @@ impl Directory {
         self.linked.as_deref().filter(has_file).unwrap_or(&self.real)
     }
 
-    /// Fails if the `written` path of a store or of watermarks may have led to another file before a
-    /// link was changed. A new file would start the sequences again.
+    /// Fails if the `written` path of a store or of watermarks may have led to another file before
+    /// a link was changed. A new file would start the sequences again.
     pub(super) fn check_link(&self, key: &str, written: &str, resolved: &str) -> Result<(), Error> {
         let is_relative = text::value(written).is_ok_and(|path| Path::new(path).is_relative());
         let Some(linked) = self.linked.as_ref().filter(|_| is_relative) else { return Ok(()) };
@@ -129,8 +129,8 @@ impl Directory {
     }
 }
 
-/// Appends a relative `path` to a `directory`. Leaves an invalid one to its parser, which can explain
-/// the problem.
+/// Appends a relative `path` to a `directory`. Leaves an invalid one to its parser, which can
+/// explain the problem.
 fn join(directory: &str, path: &str) -> String {
     match text::value(path) {
         Ok(trimmed) if !directory.is_empty() && Path::new(trimmed).is_relative() => {

@@ -111,8 +111,8 @@ impl Watermarks {
         Ok(store.with_watermarks(options))
     }
 
-    /// Returns the default directory of a SQLite store. It is named after the file's ID, so that its
-    /// evidence applies to a restored backup, but not to a new file at the same path.
+    /// Returns the default directory of a SQLite store. It is named after the file's ID, so that
+    /// its evidence applies to a restored backup, but not to a new file at the same path.
     #[cfg_attr(not(feature = "sqlite"), expect(unused, clippy::unused_async, reason = "no files"))]
     async fn directory_of_file(
         &self,

@@ -1,7 +1,7 @@
 //! Shows that the entries which a client has written are on the cluster's disks (S36).
 //!
-//! A node acknowledges no write while its sync is overdue. If an entry can be written again one sync
-//! time later, the first write is therefore on disk. Time alone would not show that.
+//! A node acknowledges no write while its sync is overdue. If an entry can be written again one
+//! sync time later, the first write is therefore on disk. Time alone would not show that.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

@@ -1,4 +1,5 @@
-//! Lets the store's protection repair a row that has lost writes, before it stops the sequence (S30).
+//! Lets the store's protection repair a row that has lost writes, before it stops the sequence
+//! (S30).
 
 use tokio::time::Instant;
 

@@ -148,7 +148,8 @@ impl Protocol {
                     && ahead().all(|found| evidence.may_be_from_clone(found))
             }
         };
-        // A clone of the nodes' disks has the same tables and host IDs, so it looks like this store.
+        // A clone of the nodes' disks has the same tables and host IDs, so it looks like this
+        // store.
         let is_from_outside = verdict == Verdict::DropLost
             || (matches!(verdict, Verdict::Behind(_))
                 && ahead().any(|found| found.origin.kind != WatermarkKind::Store));

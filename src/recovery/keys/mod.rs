@@ -179,7 +179,8 @@ impl KeyRecovery {
     }
 
     /// Stops the sequence if a key is behind, advances the keys, and then puts the sequence back
-    /// into service. After an interruption, it stays stopped. The plan gets the changes to the keys.
+    /// into service. After an interruption, it stays stopped. The plan gets the changes to the
+    /// keys.
     #[boxed]
     pub async fn apply(
         &mut self,

@@ -86,8 +86,8 @@ impl KeyValues {
         self.supply(key, Entry { value: id, is_supplied: true, is_independent: false })
     }
 
-    /// Like [`add`](Self::add), for an ID from a table. Add any list first, so that the table cannot
-    /// hide which keys the list lacks.
+    /// Like [`add`](Self::add), for an ID from a table. Add any list first, so that the table
+    /// cannot hide which keys the list lacks.
     pub fn add_scanned(&mut self, key: &Key, id: i64) -> Result<(), Error> {
         self.supply(key, Entry { value: id, is_supplied: !self.has_list, is_independent: false })
     }
@@ -122,7 +122,8 @@ impl KeyValues {
         self.table.page(after)
     }
 
-    /// Returns the problem of the first corrupt key that [`add_stored`](Self::add_stored) has found.
+    /// Returns the problem of the first corrupt key that [`add_stored`](Self::add_stored) has
+    /// found.
     pub fn corrupt(&self) -> Option<&str> {
         self.corrupt.as_deref()
     }

@@ -123,7 +123,8 @@ impl Decision {
     }
 
     /// Blocks the plans that depend on whether the evidence is complete, if the operator has not
-    /// said so. Without a sign of lost writes, these are the plans that could have missed a restore.
+    /// said so. Without a sign of lost writes, these are the plans that could have missed a
+    /// restore.
     fn require_answer(&mut self, facts: &Facts, answers: Answers) {
         // An interrupted run may not have stopped every sequence, so the run that continues it must
         // also account for those that the operator has not named.

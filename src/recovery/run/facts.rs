@@ -77,8 +77,9 @@ impl Facts {
     }
 }
 
-/// Returns whether a backup shows a sequence as stopped, and its row has not passed the saved value.
-/// Another identity proves no recovery, because a client may have created the sequence again.
+/// Returns whether a backup shows a sequence as stopped, and its row has not passed the saved
+/// value. Another identity proves no recovery, because a client may have created the sequence
+/// again.
 fn is_as_stopped_in_backup(evidence: &Evidence) -> bool {
     evidence.supplied.saved.iter().filter(|saved| saved.is_stopped).any(|saved| {
         evidence.row.is_none_or(|row| {

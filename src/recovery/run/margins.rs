@@ -181,7 +181,8 @@ impl Margins {
                 });
                 let written = accept(name, plan, opened.await.map(Some))?;
 
-                // The entry now stops the sequence, so a later run must not count the restore again.
+                // The entry now stops the sequence, so a later run must not count the restore
+                // again.
                 if let (Some(_), Some(plan)) = (&written, plan) {
                     record_signs(&catalog, plan).await?;
                 }

@@ -66,8 +66,8 @@ impl Step {
 }
 
 impl<I: Input> RecoveryRun<I> {
-    /// Takes `step` for each sequence, and stores each failure in place of its plan. If the store is
-    /// unavailable, fails and removes the sequences that were not reached, so that they are not
+    /// Takes `step` for each sequence, and stores each failure in place of its plan. If the store
+    /// is unavailable, fails and removes the sequences that were not reached, so that they are not
     /// reported as done.
     pub(super) async fn take_step(&mut self, step: Step) -> Result<(), Error> {
         let sequences = std::mem::take(&mut self.decision.sequences);

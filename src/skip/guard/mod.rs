@@ -1,10 +1,10 @@
 //! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! `watch.rs` polls the nodes, and `crate::crashes` decides which restarts may have lost writes. Each
-//! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
-//! only if that [is still current](Guard::is_current) at its end. The worker asks for the
-//! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
-//! A sequence whose own replicas had no loss needs no release (S24).
+//! `watch.rs` polls the nodes, and `crate::crashes` decides which restarts may have lost writes.
+//! Each such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and
+//! counts only if that [is still current](Guard::is_current) at its end. The worker asks for the
+//! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with. A
+//! sequence whose own replicas had no loss needs no release (S24).
 
 mod ceilings;
 mod progress;

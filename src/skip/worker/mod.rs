@@ -1,9 +1,9 @@
 //! Skips the sequences after each possible loss, and releases them in the guard (S25).
 //!
-//! `skip.rs` makes the skip of one sequence, and `decision.rs` chooses its target. This file decides
-//! when, and `schedule.rs` in which order. `records.rs` shares the result with other clients. A
-//! sequence that cannot skip is stopped. `pass.rs` and `absence.rs` deal with the restarts that
-//! need no skip.
+//! `skip.rs` makes the skip of one sequence, and `decision.rs` chooses its target. This file
+//! decides when, and `schedule.rs` in which order. `records.rs` shares the result with other
+//! clients. A sequence that cannot skip is stopped. `pass.rs` and `absence.rs` deal with the
+//! restarts that need no skip.
 //!
 //! After restarts that may have lost writes (`Losses`), the guard pauses each affected sequence
 //! until this file releases it. A stop differs from that pause: a client has found something wrong

@@ -137,7 +137,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Reads data whose replicas may be any `nodes`, from all of them or else from those that are up.
+    /// Reads data whose replicas may be any `nodes`, from all of them or else from those that are
+    /// up.
     async fn read_anywhere<'a, T: Default + Send>(
         &self,
         nodes: &Nodes,

@@ -1,4 +1,5 @@
-//! Shares with other clients which restarts have been dealt with, and where sequences skip to (S25).
+//! Shares with other clients which restarts have been dealt with, and where sequences skip to
+//! (S25).
 
 use std::collections::BTreeMap;
 

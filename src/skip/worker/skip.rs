@@ -205,7 +205,8 @@ impl Worker {
         })
     }
 
-    /// Repeats a drop that the row has lost (S27). Returns `otherwise` if the sequence is not dropped.
+    /// Repeats a drop that the row has lost (S27). Returns `otherwise` if the sequence is not
+    /// dropped.
     pub(super) async fn keep_dropped(
         &self,
         name: &SequenceName,

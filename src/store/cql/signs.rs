@@ -43,7 +43,8 @@ const SCYLLADB_TRUNCATIONS: &str = "SELECT table_uuid, truncated_at FROM system.
 #[derive(Debug)]
 pub(super) struct Report {
     schema_version: Option<Uuid>,
-    /// The Unix time in milliseconds of each truncated table, by its ID, unless they are unreadable.
+    /// The Unix time in milliseconds of each truncated table, by its ID, unless they are
+    /// unreadable.
     truncated_at: Option<BTreeMap<Uuid, i64>>,
 }
 

@@ -40,8 +40,9 @@ use crate::values::SequenceName;
 /// fails every read and raise.
 ///
 /// It opens up to eight connections, which run on the library's background thread, and closes all
-/// but one after a few idle seconds. Concurrent reads share one request, and so do claims. While it is in use, it
-/// also connects every few seconds to see whether the URL now leads to another server.
+/// but one after a few idle seconds. Concurrent reads share one request, and so do claims. While it
+/// is in use, it also connects every few seconds to see whether the URL now leads to another
+/// server.
 ///
 /// # Examples
 ///

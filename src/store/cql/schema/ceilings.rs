@@ -77,7 +77,8 @@ pub(in crate::store::cql) async fn prepare(
         result => return result,
     };
 
-    // A later step is denied only if the privileges change meanwhile, or a node has cached old ones.
+    // A later step is denied only if the privileges change meanwhile, or a node has cached old
+    // ones.
     let tables = &executor.tables;
     let remaining = plan(executor, deadline).await?;
     if remaining.is_empty() {

@@ -116,8 +116,8 @@ impl Discovery {
         }
     }
 
-    /// Returns IDs of nodes that identify the cluster. Any of them do, so a request is needed only if
-    /// the driver has invented its own.
+    /// Returns IDs of nodes that identify the cluster. Any of them do, so a request is needed only
+    /// if the driver has invented its own.
     pub(super) async fn host_ids(
         self: &Arc<Self>,
         deadline: Instant,
