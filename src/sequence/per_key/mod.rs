@@ -69,8 +69,9 @@ impl PerKeySequence {
     /// Returns the next number for `key`.
     ///
     /// This takes one conditional write and one read, which concurrent callers of the key share,
-    /// and one read of the sequence's own row, which all keys share. The key's durable watermarks are read
-    /// before the write and raised after it. With a watermark store, one claim replaces both.
+    /// and one read of the sequence's own row, which all keys share. The key's durable watermarks
+    /// are read before the write and raised after it. With a watermark store, one claim replaces
+    /// both.
     ///
     /// # Errors
     ///
