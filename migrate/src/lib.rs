@@ -38,42 +38,9 @@
 //! # }
 //! ```
 
-// # Terms
-//
-// Suppose that the PostgreSQL sequence `orders_id_seq` fills `orders.id`, and has reached 900.
-//
-// In the source, which is the database being migrated:
-//
-// - A *counter* generates IDs. It is a sequence object, as here, the `AUTO_INCREMENT` value of a
-//   table, or a *counter table*, in which the application keeps its next ID. A *pool* is the IDs
-//   that the application takes from a counter at once.
-// - A *key* is an ID column. Its *path* is `[schema, table, column]`.
-// - A *supply* is a counter with the keys that it feeds: `orders_id_seq` and `orders.id`. Either
-//   part can be absent.
-// - A *survey* is a scan of the schema. It describes each supply in a `Found`.
-// - A *reading* has the value of a supply's counter and its furthest stored ID. The further of the
-//   two is the *high-water mark*, 900. *Further* and *beyond* mean greater, or less if IDs descend.
-// - A *shard* is one database of the source. Most sources have only one.
-//
-// In the plan:
-//
-// - An *entry* (`Planned`) pairs a supply with its *target*, the sequence in the store that
-//   replaces it. A *target ID* is one that this sequence issues.
-// - The *boundary* (`last_of_source`) is the last ID that the source may issue. If it is 1000, the
-//   target starts at 1001, and the source has a *headroom* of 100 IDs.
-// - `extend` reserves another *range* for the source from the target, such as 5001 to 6000. The
-//   boundary moves to 6000, and the target's IDs from 1001 to 5000 are a *gap*.
-// - An entry is *accepted* if the operator has stated why it is safe although the schema cannot
-//   prove it.
-//
-// What the steps do to the source:
-//
-// - A *fence* enforces the boundary. A *counter fence* only stops the counter there. A *table
-//   fence* rejects every row beyond it, including those with target IDs.
-// - A counter is *open* until `cutover` *closes* it, after which it issues no IDs. A *seal* keeps
-//   it closed even if it is reset. `rollback` *reopens* it beyond the target's IDs.
-// - A *limit* (`Limit`) is the state that a step asks for: fenced, extended, closed or reopened. It
-//   *holds* if no statement is needed to reach that state.
+// `docs/glossary.md` defines the terms of a migration. Others are explained on the type that
+// represents them, such as `Supply`, `Survey`, `Reading` and `Limit`. This crate uses "key" as SQL
+// does, for a column that identifies the rows of a table.
 
 mod direction;
 mod error;

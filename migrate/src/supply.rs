@@ -7,7 +7,11 @@ pub type CounterPath = [String; 2];
 /// The schema, table and name of a column in the source.
 pub type ColumnPath = [String; 3];
 
-/// One ID space in the source: a counter and the columns that store its IDs.
+/// One ID space in the source: a counter and the columns that store its IDs. Either can be absent.
+///
+/// The counter generates the IDs. It is a sequence object, the `AUTO_INCREMENT` value of a table,
+/// or a table in which the application keeps its next ID. For example, the PostgreSQL sequence
+/// `orders_id_seq` and the column `orders.id` that it fills form one supply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Supply {
     /// The sequence object, or `None` if there is none, as with `AUTO_INCREMENT`.

@@ -1,8 +1,4 @@
 //! In-place edits of a plan file that preserve the operator's comments and layout.
-//!
-//! An *entry* is an item of `[sequences]`: a new sequence, and the source's counter and columns
-//! that it replaces. `[seeded]` records which of them `seed` has placed in the store. See also the
-//! terms in `lib.rs`.
 
 use std::time::Duration;
 

@@ -1,8 +1,4 @@
 //! Parses and renders the plan's TOML format.
-//!
-//! Each *entry* defines a target sequence and names its *supply*, the counter and ID columns that
-//! it replaces. `furthest` is the ID that the source had reached at discovery. See also the terms
-//! in `lib.rs`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -1,8 +1,4 @@
 //! The migration plan: a reviewable file that maps source columns to target sequences.
-//!
-//! Each *entry* replaces one *supply*, which is a counter with the ID columns that it feeds. If the
-//! source has several databases, or *shards*, the entry records how far each had counted. See also
-//! the terms in `lib.rs`.
 
 mod details;
 mod edit;

@@ -1,8 +1,7 @@
 //! The `[seeded]` section of a plan, which `seed` writes and every later step validates.
 //!
-//! It has a *record* of each plan entry as it was seeded, which reveals later edits. The record's
-//! *identity* tells the sequence from another of the same name. A record is *orphaned* if the plan
-//! no longer has its entry. See also the terms in `lib.rs`.
+//! It records each plan entry as it was seeded, which reveals later edits. The recorded identity
+//! tells the sequence from another of the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

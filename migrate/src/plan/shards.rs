@@ -1,8 +1,7 @@
 //! Matches connections to a plan's shards, and derives the plan that each shard enforces.
 //!
-//! A *shard* is one database of the source. The plan names objects as they are in the first shard,
-//! and records each shard's *high-water mark*, the furthest ID that it had used at discovery. See
-//! also the terms in `lib.rs`.
+//! The plan names objects as they are in the first shard, and records each shard's high-water mark
+//! at discovery.
 
 use std::iter::once;
 
@@ -87,7 +86,7 @@ impl Plan {
     /// Returns the plan with the names and high-water marks of one shard.
     pub(crate) fn of_shard(&self, index: usize) -> Self {
         let entry = |planned: &Planned| {
-            // A plan for a single database has no positions, so the entry's own mark applies.
+            // A plan for a single database has no positions, so the entry's own `furthest` applies.
             let position = self.details(planned).shards.get(index);
             Planned {
                 supply: self.supply_in(index, &planned.supply),

@@ -1,8 +1,4 @@
 //! Classifies a counter by comparing it with its rows and its range. Every step acts on the result.
-//!
-//! A *counter* generates the source's IDs, and its *position* is the last value that it issued.
-//! Rows with *fixed keys* got explicit IDs instead, as in a lookup table. *Seed rows* are such rows
-//! that `discover` has recorded in the plan. See also the terms in `lib.rs`.
 
 use super::counter_tables::{deleted_rows, rows_behind};
 use super::effects::manual_generator;
@@ -145,7 +141,7 @@ impl Comparison<'_> {
         if has_counter_fence && !self.is_closed().await {
             (State::Bypassed { evidence: evidence.clone(), may_be_reset }, Some(evidence))
         } else if has_counter_fence && planned.accepted.is_none() {
-            // `cutover` closes no bypassed counter, so these rows came after the old release.
+            // `cutover` closes no bypassed counter, so these rows came after the cutover.
             (State::Behind, None)
         } else if may_be_reset {
             (State::Behind, Some(evidence))

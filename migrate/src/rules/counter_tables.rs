@@ -1,7 +1,7 @@
 //! Recognizes tables in which an application keeps its next ID, and checks their rows.
 //!
-//! Such a *counter table* may have a row for each table that it feeds: a *value* column has the
-//! next ID, and the other columns, or *labels*, may name the table. See also the terms in `lib.rs`.
+//! Such a table may have a row for each table that it feeds. One column has the next ID, and the
+//! other columns (`labels`) may name the table.
 
 use super::some_of;
 use crate::error::Error;

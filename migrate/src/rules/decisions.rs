@@ -1,9 +1,7 @@
 //! Asks where a key's IDs come from if the catalog does not prove it, and applies the answers.
 //!
-//! A *key* is an ID column, with the path `[schema, table, column]`. An *answer* is an option of
-//! `discover`, such as `--counter`. The *survey* lists the schema's *supplies*, each a counter with
-//! the keys that it feeds, and the answers regroup those before they become plan entries. See also
-//! the terms in `lib.rs`.
+//! The answers are options of `discover`, such as `--counter`. They regroup the supplies of the
+//! survey before those become plan entries.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -293,7 +291,7 @@ struct Named {
 /// Finds the keys and counters that `key` names, among those that can still take `answer`.
 fn find_named(key: &str, answer: Answer<'_>, plan: &Plan, survey: &Survey) -> Named {
     // Anything without a plan entry can be ignored, even if the survey could not resolve it. The
-    // other answers are for keys whose generator is in doubt.
+    // other answers are for keys whose generator is uncertain.
     let can_take_answer = |found: &Found| match answer {
         Answer::Ignored => plan.entry_of(&found.supply).is_none(),
         // A default may combine a clock with a sequence.

@@ -1,8 +1,4 @@
 //! Predicts what closing or reopening a plan entry does to the application.
-//!
-//! `cutover` *closes* an entry, so that the source issues no more of its IDs, and `rollback`
-//! *reopens* it. The *survey* describes the source's schema, and a *reading* has the current value
-//! of a counter and its furthest stored ID. See also the terms in `lib.rs`.
 
 use super::findings::bypass;
 use super::some_of;

@@ -1,9 +1,6 @@
 //! Finds the ways in which a source could still issue the target's IDs, despite its plan.
 //!
-//! Each *supply*, a counter with the ID columns that it feeds, needs a plan entry that stops it at
-//! a *boundary*. A *counter fence* stops only the counter, whereas a *table fence* rejects every
-//! row beyond the boundary. An entry is *accepted* if the operator has stated why it is safe. See
-//! also the terms in `lib.rs`.
+//! Each supply needs a plan entry that stops it at a boundary.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,4 @@
 //! Chooses the statements that bound a plan entry in the source.
-//!
-//! The *boundary* is the last ID that the source may issue. A *counter fence* stops the entry's
-//! counter there, and a *table fence* rejects all rows beyond it. *Closing* stops the source from
-//! issuing any ID, and *reopening* removes the fence. See also the terms in `lib.rs`.
 
 use crate::error::Error;
 use crate::plan::Planned;

@@ -1,7 +1,4 @@
 //! Links columns to the counters that provably feed them, and only then applies the scope.
-//!
-//! A counter and its columns form a *supply*. The *scope* is the schemas and tables that the
-//! operator has chosen to migrate. See also the terms in `lib.rs`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Recognizes rows that were loaded with fixed keys, such as those of a lookup table.
+//! Recognizes *seed rows*: rows that were loaded with fixed keys instead of generated IDs, such as
+//! those of a lookup table.
 //!
 //! A counter that was never called cannot have produced any ID, not even with hi/lo. Later, it
 //! would look like one that was reset, so `discover` records the result in the plan.

@@ -1,7 +1,8 @@
 //! Keeps a new tenant's table from getting a sequence that the application does not use.
 //!
-//! A model names one sequence for its table in every schema. A second entry would let `extend` give
-//! that table's counter the IDs of the first.
+//! A tenant is a schema with its own copy of the application's tables. A model names one sequence
+//! for its table in every schema. A second entry would let `extend` give that table's counter the
+//! IDs of the first.
 
 use super::some_of;
 use crate::error::{EntryError, Problem};

@@ -1,9 +1,7 @@
 //! Checks that a store and its sequences belong to a plan, and records that they do.
 //!
-//! The source issues IDs up to a plan entry's *boundary*, where a *fence* stops it, and the
-//! sequence issues those beyond. `seed` saves the sequence's *identity*, the UUID of its creation,
-//! in the plan's *seed record*. With `--adopt`, it may take over a sequence that it did not create.
-//! See also the terms in `lib.rs`.
+//! `seed` saves each sequence's identity in the plan. With `--adopt`, it may take over a sequence
+//! that it did not create.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

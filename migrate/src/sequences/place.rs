@@ -1,7 +1,4 @@
 //! Creates or advances sequences to their planned start.
-//!
-//! A stored sequence has a creation record and a *row*, which holds its value. It is *missing* if
-//! only the record exists, and `retired` if it was dropped.
 
 use lamport_seq::__private::admin::Creation;
 use lamport_seq::__private::boxed;

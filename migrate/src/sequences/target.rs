@@ -1,7 +1,6 @@
-//! Scans target tables by token range to find IDs that were never reserved.
+//! Scans the target's CQL tables by token range to find IDs that were never reserved.
 //!
-//! A *target table* is a CQL table that stores the IDs of one of the plan's sequences. The sequence
-//! could issue such an unreserved ID again.
+//! Each table stores the IDs of one of the plan's sequences, which could issue such an ID again.
 
 use std::error::Error as _;
 use std::sync::Arc;
@@ -71,7 +70,7 @@ pub struct Targeted {
     pub sequence: SequenceName,
     /// The last ID that the sequence has reserved.
     pub value: i64,
-    /// The table's high-water mark, or `None` if it is empty.
+    /// The furthest ID in the table, or `None` if it is empty.
     pub furthest: Option<i64>,
 }
 

@@ -2,9 +2,8 @@
 //!
 //! The table's column gets a table fence, so that no update takes any row to the target's IDs.
 //!
-//! That *fence* rejects values beyond the *boundary*, the source's last ID, and in the *gaps*, the
-//! target's IDs between two ranges of the source. A *pool* is the IDs that the application takes
-//! with one update. See also the terms in `lib.rs`.
+//! That fence rejects values beyond the boundary, and the target's IDs between two ranges of the
+//! source.
 
 use super::{Batch, Catalog as _, Database, Driver, Gap, Limit, Reading, dispatch};
 use crate::error::Error;
@@ -19,7 +18,8 @@ const UNSTATED_POOL: u32 = 1_000_000;
 pub(crate) struct CounterTable {
     /// The column that holds the next ID.
     pub(crate) column: String,
-    /// The most IDs that the application takes at once, according to the operator.
+    /// The most IDs that the application takes with one update (a *pool*), according to the
+    /// operator.
     pub(crate) pool_size: Option<std::num::NonZeroU32>,
     /// The number of rows at discovery, in the shard with the fewest.
     #[serde(default)]
@@ -106,10 +106,10 @@ impl Database {
     ) -> Result<Vec<Batch>, Error> {
         let values = self.counter_rows(&column).await?;
 
-        // A gap holds target IDs. An ORM issues the pool of IDs before the value that it reads, so
-        // the fence must also reject values less than one pool after a gap. If a row is already
-        // there, the widened gap ends just before it, unless this extension is about to move the
-        // row.
+        // A `Gap` holds target IDs. An ORM issues the pool of IDs before the value that it reads,
+        // so the fence must also reject values less than one pool after a `Gap`. If a row is
+        // already there, the widened `Gap` ends just before it, unless this extension is about to
+        // move the row.
         let widen = |&[low, high]: &Gap| {
             let stays_after_gap =
                 |value: &i64| *value > high && !matches!(limit, Limit::Extend { .. });

@@ -1,10 +1,8 @@
 //! Trigger-based fences for MySQL, MariaDB and SQLite. A trigger's name encodes its kind and
 //! boundary.
 //!
-//! A *fence* keeps a table from issuing IDs beyond its *boundary*, because those belong to the new
-//! sequence, the *target*. It has a main trigger and supporting ones, the *helpers*. After
-//! `cutover` has *closed* the table, a counter fence requires an explicit ID, and a table fence
-//! rejects IDs beyond the existing ones. See also the terms in `lib.rs`.
+//! A fence consists of a main trigger and supporting ones. After `cutover` has closed the table, a
+//! counter fence requires an explicit ID, and a table fence rejects IDs beyond the existing ones.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -59,7 +57,7 @@ impl Rejects {
 pub(super) struct FenceTrigger {
     pub(super) name: String,
     pub(super) rejects: Rejects,
-    /// The boundary: the last ID that the source may issue.
+    /// The boundary.
     pub(super) last: i64,
 }
 

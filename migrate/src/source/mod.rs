@@ -48,7 +48,7 @@ pub use self::url::connect_shards;
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
-/// A connection to the database being migrated, or to each of its shards.
+/// A connection to the database being migrated, or to each of its shards if it has several.
 ///
 /// Only [`fence`](crate::fence()), [`cutover`](crate::cutover()) and
 /// [`rollback`](crate::rollback()) modify the source, and only with
@@ -238,7 +238,8 @@ impl Database {
         Ok(batches)
     }
 
-    /// Returns whether `limit` is already enforced. An error counts as not enforced.
+    /// Returns whether `limit` is already enforced, so that no statement is needed to reach it. An
+    /// error counts as not enforced.
     pub(crate) async fn holds(&mut self, supply: &Supply, fence: Fence, limit: Limit) -> bool {
         let statements = self.statements(supply, fence, limit).await;
         statements.is_ok_and(|statements| statements.is_empty())
@@ -318,7 +319,7 @@ impl fmt::Debug for Source {
     }
 }
 
-/// A restriction on the IDs that the source may issue.
+/// The state that a step asks the source to enforce: fenced, closed, reopened or extended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Limit {
     /// Issue no ID beyond this boundary.

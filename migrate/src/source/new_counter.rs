@@ -1,7 +1,7 @@
 //! Writes the SQL that gives a counter to a key that has none. Only the operator runs it.
 //!
-//! A *key* is an ID column, and a *counter* is a sequence object or an auto-increment value. After
-//! a rollback, a key that took its IDs from the store needs one. See also the terms in `lib.rs`.
+//! After a rollback, a key that took its IDs from the store needs a sequence object or an
+//! auto-increment value.
 
 use super::{Database, Driver, Found, Limit, flatten};
 use crate::error::Error;

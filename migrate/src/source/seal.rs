@@ -4,9 +4,8 @@
 //! narrowed to values that it has never issued, and its tables reject those. Counters that were
 //! closed before release 0.1.5 have no seal until `cutover` runs again.
 //!
-//! `cutover` *closes* a *supply*, a counter with its ID columns, so that it issues no more IDs. Its
-//! *fence* then either stops only the counter (a counter fence), or also rejects rows beyond the
-//! existing IDs (a table fence). See also the terms in `lib.rs`.
+//! Once the counter is closed, a counter fence stops only the counter, whereas a table fence also
+//! rejects rows beyond the existing IDs.
 
 use lamport_seq::__private::boxed;
 

@@ -1,8 +1,4 @@
 //! Consistency checks between a plan, its source and its target sequences.
-//!
-//! A plan *entry* divides IDs at a *boundary*. The source's databases, or *shards*, issue those up
-//! to it, and the *target* sequence those beyond. `extend` can reserve further *ranges* for the
-//! source from the target. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 

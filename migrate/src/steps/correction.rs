@@ -2,10 +2,6 @@
 //!
 //! The names and boundaries stay the same, so the store needs no change. Only the table fences go,
 //! and only where a bound on the counter is enough to keep the source within its range.
-//!
-//! A *table fence* rejects every row beyond the source's last ID, and so all *target IDs*, which
-//! come from the new sequence. A *counter fence* only stops the source's own counter. See also the
-//! terms in `lib.rs`.
 
 use lamport_seq::__private::boxed;
 
@@ -104,8 +100,7 @@ async fn reason_for_table_fence(
         }
 
         // Rows ahead of the counter suggest another generator or hi/lo, unless the plan lists them
-        // as *seed rows*, which were loaded with fixed keys. A shard with its own range may also
-        // have received them from a later shard.
+        // as seed rows. A shard with its own range may also have received them from a later shard.
         let last_seed_row = shard.plan.details(planned).last_seed_row;
         let is_ahead = reading.is_ahead(planned.direction()) && reading.stored > last_seed_row;
         if is_ahead && !shard.has_own_range(entry) {

@@ -1,8 +1,6 @@
 //! The `cutover` step: stops the source from issuing IDs.
 //!
-//! Before it, each plan entry is *fenced*: the source's databases, or *shards*, issue IDs up to a
-//! boundary. Afterward the entry is *closed*, and inserts that need a generated ID fail. See also
-//! the terms in `lib.rs`.
+//! Afterward, inserts that need a generated ID fail.
 
 use std::time::Duration;
 

@@ -1,8 +1,4 @@
 //! The `discover` step: finds ID columns and proposes a plan.
-//!
-//! The plan has an *entry* for each new sequence. Its `rows` says whether rows with the new IDs
-//! *stay* in the source or *move* to another database. A *table fence* rejects such rows. See also
-//! the terms in `lib.rs`.
 
 use std::io;
 use std::path::Path;

@@ -1,9 +1,4 @@
 //! Builds the entries for the supplies that a plan does not have yet.
-//!
-//! A *supply* is a counter with the ID columns that it feeds, and a `Found` describes one. Its
-//! *entry* defines the *target* sequence that replaces it, and leaves the source some IDs, its
-//! *headroom*. The *review* collects what the operator must check or resolve. See also the terms in
-//! `lib.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -251,8 +246,8 @@ impl<'a> Draft<'a> {
         let last_seed_row = self.last_seed_row(found, &all).await?;
 
         // Rows ahead of the counter suggest another generator, which only a table fence stops. Two
-        // kinds do not: seed rows, which were loaded with fixed keys, and rows that a shard with
-        // its own range may have received from a later shard.
+        // kinds do not: seed rows, and rows that a shard with its own range may have received from
+        // a later shard.
         let is_ahead = all.iter().enumerate().any(|(index, Measured { reading, .. })| {
             let keeps_range = shards.get(index).is_some_and(|shard| shard.keeps_range);
             reading.is_ahead(direction) && reading.stored > last_seed_row && !keeps_range

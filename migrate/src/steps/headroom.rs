@@ -3,9 +3,9 @@
 //! The range is recorded in the plan before the source changes. An interrupted run leaves at most
 //! an unused range, and the next run reserves another.
 //!
-//! For example, the source's *fence* stops it at 1000, and the *target* sequence is at 5000. This
-//! step reserves 5001 to 6000, moves the fence to 6000, and makes the source's counter continue at
-//! 5001. The IDs that the source has left are its *headroom*. See also the terms in `lib.rs`.
+//! For example, the source's fence stops it at 1000, and the target is at 5000. This step reserves
+//! 5001 to 6000, moves the boundary and the fence to 6000, and makes the source's counter continue
+//! at 5001. The IDs from 1001 to 5000 remain the target's.
 
 use std::time::Duration;
 

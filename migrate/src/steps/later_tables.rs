@@ -1,10 +1,9 @@
-//! Finds the tables outside a plan that the old release cannot write after a rollback.
+//! Finds the tables outside a plan that the application cannot write after a rollback, when it runs
+//! its code from before the migration.
 //!
-//! Only its name links such a table to a sequence, so a rollback changes neither.
-//!
-//! The *old release* is the application as it was before the migration. It expects a *counter* in
-//! the database to fill each *key*, or ID column, but a table that was added later may have none.
-//! See also the terms in `lib.rs`.
+//! That code expects a counter in the database to fill each ID column, but a table that was added
+//! since may have none. Only its name links such a table to a sequence, so a rollback changes
+//! neither.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName};

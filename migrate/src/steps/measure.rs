@@ -1,9 +1,7 @@
 //! Measures a source's position and allocation rate from two readings.
 //!
-//! A *reading* has the last value of a counter and the furthest ID stored in its columns. For a
-//! *counter table*, from whose rows an ORM takes a *pool* of IDs at a time, it also has sums over
-//! the rows and columns. *Target IDs* come from the new sequence, beyond the source's *boundary*.
-//! See also the terms in `lib.rs`.
+//! For a counter table, from whose rows an ORM takes a pool of IDs at a time, the readings also
+//! have sums over the rows and columns.
 
 use std::time::Duration;
 
@@ -21,7 +19,7 @@ pub struct Measured {
     earlier: Reading,
     /// The later reading.
     pub(super) reading: Reading,
-    /// The high-water mark: the last ID that the source may have issued.
+    /// The source's high-water mark. It may have issued any ID up to this one.
     pub furthest: i64,
     /// The number of IDs issued between the readings, or 0 if there was only one reading.
     pub moved: u64,
@@ -75,7 +73,7 @@ impl Measured {
         planned: &Planned,
         value: i64,
     ) -> Self {
-        // A *table fence* makes the table reject all target IDs, so there are none to leave out. A
+        // A table fence makes the table reject all target IDs, so there are none to leave out. A
         // CSV source cannot show where an ID came from.
         if planned.fence == Fence::Table || !source.has_counters() {
             return self;

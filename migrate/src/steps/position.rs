@@ -2,11 +2,6 @@
 //!
 //! `verify` and `watch` report it. A step that changes the source runs it at its end, and first
 //! checks the ID that it would move a counter to.
-//!
-//! The source's *range* is the IDs that it may issue. It ends at the *boundary*, which a *fence*
-//! enforces. The *counter* that generates those IDs is *open* until `cutover` closes it. A
-//! *position* says how far it has come, and how many IDs it has left. See also the terms in
-//! `lib.rs`.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Chooses the name, start value and review notes of each plan entry.
 //!
-//! If the source has reached 900 and keeps a *headroom* of 100 IDs, its *boundary* is 1000, and the
-//! new sequence, the *target*, starts at 1001. See also the terms in `lib.rs`.
+//! If the source has reached 900 and keeps a headroom of 100 IDs, its boundary is 1000, and the
+//! target starts at 1001.
 
 use std::collections::{BTreeMap, BTreeSet};
 

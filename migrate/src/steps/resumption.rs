@@ -1,8 +1,7 @@
 //! Decides where one database resumes in a rollback, and whether it can.
 //!
-//! To *resume*, the database moves its counter past the IDs that the *target* sequence has
-//! reserved, and removes the *fence* that kept it from reaching them. `Limit::Reopen` asks for
-//! both. A `retired` sequence is one that was dropped. See also the terms in `lib.rs`.
+//! The database moves its counter past the IDs that the target has reserved, and removes the fence.
+//! `Limit::Reopen` asks for both.
 
 use lamport_seq::SequenceInfo;
 

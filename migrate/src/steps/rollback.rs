@@ -1,8 +1,7 @@
 //! The `rollback` step: returns ID allocation to the source.
 //!
-//! For each plan *entry*, it drops the *target* sequence, which is then `retired`. Each database of
-//! the source, or *shard*, then *resumes*: its counter moves past the target's IDs, and the *fence*
-//! that kept it from them is removed. See also the terms in `lib.rs`.
+//! For each plan entry, the step drops the target sequence. It then moves the counter of each shard
+//! past the target's IDs, and removes the fence.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

@@ -1,8 +1,7 @@
 //! The `seed` step: creates or advances a plan's sequences.
 //!
-//! The sequence of each plan *entry* starts after the *boundary*, the last ID left to the source.
-//! That is safe only if no database of the source, or *shard*, has a *high-water mark* (its
-//! furthest used ID) beyond the boundary. See also the terms in `lib.rs`.
+//! Each sequence starts after its entry's boundary. That is safe only if no shard has a high-water
+//! mark beyond the boundary.
 
 use std::time::Duration;
 

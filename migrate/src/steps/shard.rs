@@ -1,8 +1,7 @@
 //! Pairs each database of a source with its part of the plan. A source without shards has one.
 //!
-//! `entry` is always an index into the plan's sequences. An entry's *boundary* is the last ID that
-//! the database may issue, and its *fence* enforces that. Each `extend` gives the source another
-//! *range* of IDs, and moves the boundary to its end. See also the terms in `lib.rs`.
+//! `entry` is always an index into the plan's sequences. Each `extend` gives the source another
+//! range of IDs, and moves the entry's boundary to its end.
 
 use std::time::Duration;
 

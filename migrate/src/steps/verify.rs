@@ -1,7 +1,6 @@
 //! The `verify` step: checks that source and target cannot issue the same ID.
 //!
-//! For each plan *entry*, a *fence* must stop every database of the source, or *shard*, before the
-//! *target IDs*, which the new sequence issues. See also the terms in `lib.rs`.
+//! For each plan entry, a fence must stop every shard before the target's IDs.
 
 use std::time::Duration;
 

@@ -1,8 +1,4 @@
 //! Lists what `extend` and `rollback` leave for the operator to do.
-//!
-//! These steps move or remove a *fence*, which keeps a database of the source, or *shard*, from
-//! issuing the new sequence's IDs (*target IDs*). A *tenant* is a schema with its own copy of the
-//! application's tables. See also the terms in `lib.rs`.
 
 use lamport_seq::{SequenceName, StoreHandle};
 

@@ -1,8 +1,4 @@
 //! The `watch` step: reports the source's remaining headroom.
-//!
-//! *Headroom* is the number of IDs that the source may still issue for a plan entry. Each of its
-//! databases, or *shards*, has a *position*: its furthest ID, its headroom, and whether `cutover`
-//! has *closed* it. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 

@@ -3,9 +3,8 @@
 //! Control flow is ignored: every statement is assumed to run. The `sqlparser` parser does not
 //! support procedural SQL, so statements are matched on the token tree.
 //!
-//! The *allow-list* is the statements that this file recognizes, and their *effects* are what they
-//! write, call and assign. Any other statement is *rejected*, which makes its routine *opaque*: the
-//! operator must review it.
+//! The allow-list consists of the statements that this file recognizes. Any other statement makes
+//! its routine opaque.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +79,7 @@ enum Actions {
     Rejected,
 }
 
-/// Everything a routine does that can affect IDs. Names are not yet resolved.
+/// The writes, calls and assignments of a routine that can affect IDs. Names are not yet resolved.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     pub(super) engine: Engine,

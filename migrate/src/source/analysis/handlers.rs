@@ -2,8 +2,6 @@
 //!
 //! Inside a trigger or function, the server keeps the row that the fence rejected. In a procedure
 //! or event it removes the row, but `LAST_INSERT_ID()` still returns the rejected ID.
-//!
-//! A *fence* is the triggers that keep a table from using the IDs of its new sequence.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Code that the analysis cannot follow, and the reasons why.
 //!
-//! Such a routine is *opaque*, and may write any column. The operator reviews it and *accepts* it
-//! in the plan with a *digest*, a hash of the code that was reviewed.
+//! The operator reviews such code, and accepts it in the plan with a hash of the reviewed code
+//! (`digest`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

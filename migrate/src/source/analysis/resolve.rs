@@ -1,7 +1,6 @@
 //! Resolves a routine's effects against the schema to find the columns it writes.
 //!
-//! The *effects* are the writes, calls and assignments in the routine's text. If one cannot be
-//! followed, the routine is *opaque*, and the operator must review it.
+//! If an effect cannot be followed, the routine is opaque.
 
 use sqlparser::keywords::ALL_KEYWORDS;
 

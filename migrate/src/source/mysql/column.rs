@@ -1,8 +1,6 @@
 //! Classifies a MySQL or MariaDB column by how its IDs are generated.
 //!
-//! The result is a *supply*, the unit that gets a plan entry, with *remarks* for the operator to
-//! review. Its *feed* says whether the IDs are exactly the values of a counter. See also the terms
-//! in `lib.rs`.
+//! The result is a supply, with notes for the operator to review.
 
 use super::dialect::quoted;
 use super::{MySql, literal};

@@ -1,8 +1,7 @@
 //! Fence SQL for MySQL and MariaDB.
 //!
-//! A *fence* is a set of triggers that rejects the IDs of the new sequence, the *target*: those
-//! beyond the *boundary*, and those in the *gaps* between the source's ranges. See also the terms
-//! in `lib.rs`.
+//! The triggers reject the target's IDs: those beyond the boundary, and those between the source's
+//! ranges.
 
 use std::fmt::Write as _;
 

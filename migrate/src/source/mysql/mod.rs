@@ -1,8 +1,6 @@
 //! The source implementation for MySQL 8 and MariaDB 10.6 or later.
 //!
-//! A *supply* is a counter with the ID columns that it feeds. Its *fence* stops it at the
-//! *boundary*, the source's last ID, with triggers on a table or the maximum of a MariaDB sequence.
-//! A *limit* says whether to set, move, close or remove that fence. See also the terms in `lib.rs`.
+//! A fence consists of triggers on a table, or is the maximum of a MariaDB sequence.
 
 mod change;
 mod column;

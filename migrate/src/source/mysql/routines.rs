@@ -1,7 +1,7 @@
 //! Loads the tables and stored code of a MySQL or MariaDB database for analysis.
 //!
-//! A *routine* is any stored code, including a trigger or an event. The triggers that this crate
-//! installs to limit a table's IDs, its *fences*, are not analyzed.
+//! Stored code includes triggers and events. The fence triggers that this crate installs are not
+//! analyzed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,6 @@
 //! Reads, fences, closes and reopens MariaDB sequences.
 //!
-//! A *fence* lowers `MAXVALUE`, the sequence's *end*, to the source's last ID. A *closed* sequence
-//! issues no more values, and a *seal* keeps a restart from undoing that. See also the terms in
-//! `lib.rs`.
+//! A fence lowers the sequence's `MAXVALUE` to the boundary.
 
 use super::MySql;
 use super::dialect::quoted;

@@ -1,8 +1,4 @@
 //! Finds the ID columns and counters of a MySQL or MariaDB database.
-//!
-//! The resulting *survey* lists *supplies*, each a counter with the columns that it feeds. A supply
-//! is *unresolved* if it cannot be planned automatically, and *derived* if it only repeats the IDs
-//! of another table. See also the terms in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,7 @@
 //! Reads the counter, largest ID and fence triggers of a MySQL table.
 //!
-//! The *counter* is its `AUTO_INCREMENT` value, and the *fence* stops that at the *boundary*. A
-//! table that `cutover` has *closed* generates no IDs, but may store those of the new sequence, the
-//! *target*. See also the terms in `lib.rs`.
+//! The counter is the table's `AUTO_INCREMENT` value. A closed table generates no IDs, but may
+//! store those of the target.
 
 use super::MySql;
 use super::dialect::{MySqlDialect, literal, quoted};

@@ -1,9 +1,8 @@
 //! Finds the copies of a table fence that `CREATE TABLE ... LIKE`, detaching a partition or logical
 //! replication leave on other tables.
 //!
-//! A *table fence* is a `CHECK` constraint that rejects IDs beyond a *boundary*, which is part of
-//! its name. A copy keeps rejecting them after the original has been moved or removed. See also the
-//! terms in `lib.rs`.
+//! A table fence is a `CHECK` constraint that has the boundary in its name. A copy keeps rejecting
+//! the IDs beyond that boundary after the original has been moved or removed.
 
 use lamport_seq::__private::boxed;
 

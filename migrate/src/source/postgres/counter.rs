@@ -1,9 +1,8 @@
 //! Fences, closes and reopens PostgreSQL sequences.
 //!
-//! A sequence's *bound* is its `MAXVALUE`, or its `MINVALUE` if it descends. The plan's *boundary*
-//! is the last ID that the source may issue. *Fencing* sets the bound so that the sequence stops
-//! there, *closing* sets it to the current value, and *reopening* restores the original. See also
-//! the terms in `lib.rs`.
+//! All three change the sequence's bound, which is its `MAXVALUE`, or its `MINVALUE` if it
+//! descends. Fencing sets the bound so that the sequence stops at the boundary, closing sets it to
+//! the current value, and reopening restores the original.
 
 use super::reset::set_comment;
 use super::{CLOSED_AT, closed_marker, literal};

@@ -1,9 +1,7 @@
-//! Combines the sequence and table statements that enforce a limit in PostgreSQL.
+//! Combines the sequence and table statements that enforce a `Limit` in PostgreSQL.
 //!
-//! A *limit* sets, moves, closes or removes the fence of a *supply*, which is a sequence with the
-//! ID columns that it feeds. A *counter fence* ends the sequence at the *boundary*, the source's
-//! last ID. A *table fence* adds a `CHECK` constraint to each column. See also the terms in
-//! `lib.rs`.
+//! A counter fence ends the sequence at the boundary. A table fence adds a `CHECK` constraint to
+//! each column.
 
 use super::check::{Checks, Constraint};
 use super::counter::{Bound, State, end_of_type};

@@ -1,8 +1,4 @@
 //! The source driver for PostgreSQL 12 and later.
-//!
-//! It works on *supplies*, each a sequence with the ID columns that it feeds. `cutover` *closes* a
-//! sequence, so that it issues no more IDs, and *seals* it against a restart. See also the terms in
-//! `lib.rs`.
 
 mod check;
 mod conditions;

@@ -1,8 +1,6 @@
 //! The source driver for SQLite files.
 //!
-//! A *rowid key* is an `INTEGER PRIMARY KEY`, for which SQLite generates IDs. A *fence* is the
-//! triggers that keep a column from issuing the IDs of the new sequence, the *target*. A *limit*
-//! says whether to set, move, close or remove it. See also the terms in `lib.rs`.
+//! A fence consists of triggers that keep a column from issuing the target's IDs.
 
 mod dialect;
 mod survey;
@@ -166,7 +164,7 @@ impl Sqlite {
         // has run. A fence trigger that can be skipped in that way must be created again.
         let mut query = self.connection.prepare(SKIPPABLE)?;
         let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
-        // Only `statements` needs the gaps, and it fills them in.
+        // Only `statements` needs `gaps`, and it fills that in.
         let gaps = Vec::new();
         Ok(SqliteDialect { table, column, name, is_derived, triggers, skippable, strays, gaps })
     }

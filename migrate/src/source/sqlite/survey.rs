@@ -1,8 +1,4 @@
 //! Finds the ID columns and triggers of a SQLite database.
-//!
-//! The resulting *survey* lists a key as *found* if it needs a sequence, *derived* if it repeats
-//! another table's IDs, and *unresolved* if the operator must decide. See also the terms in
-//! `lib.rs`.
 
 use rusqlite::{Params, Row};
 

@@ -1,8 +1,4 @@
 //! Finds the sequences and ID columns of a PostgreSQL database, and the fence that each needs.
-//!
-//! The resulting *survey* lists *supplies*, each a sequence with the columns that it feeds. A
-//! column has a *generator* if something other than a plain sequence produces its IDs, and is
-//! *derived* if it only repeats those of another table. See also the terms in `lib.rs`.
 
 mod catalog;
 mod column;
