@@ -1,11 +1,7 @@
 //! Implementation of the `lseq` command. This library exists for the binary and the fuzz targets,
 //! and has no stable API.
 //!
-//! `docs/glossary.md` defines the terms that the commands use. Most of them concern one problem.
-//! Suppose that clients have reserved IDs up to 300, and a restore sets the sequence's row back to
-//! 200. The row has then *lost writes*. A *watermark*, which records the 300 outside the row, is
-//! *evidence* of that. A recovery moves the row beyond the evidence, plus a *margin* for
-//! reservations that left none.
+//! `docs/glossary.md` and `docs/design.md` define the terms that the commands use.
 //!
 //! Commands are synchronous: `connection.wait` runs a future to completion. `connection.catalog()`
 //! has the time that is left after connecting, whereas `connection.client().catalog()` has the

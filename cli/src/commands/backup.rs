@@ -1,8 +1,7 @@
 //! `lseq backup`
 //!
 //! A backup must not record a row that is behind the IDs already issued. Each row is therefore
-//! first compared with its *evidence*: what watermarks and other records outside the row show to be
-//! reserved.
+//! first compared with its evidence.
 
 use std::collections::BTreeSet;
 use std::io::{BufWriter, Write};

@@ -1,9 +1,4 @@
 //! `lseq init`
-//!
-//! A store's *protection* is how its clients deal with writes that a crash or a restore has undone.
-//! They can skip ahead after a crash, or record every reservation in a second database, the
-//! *watermark store*, which the code calls `Independent`. To *adopt* rows is to take over those
-//! that another program has created.
 
 mod advice;
 mod ceilings;

@@ -1,7 +1,4 @@
 //! `lseq list`
-//!
-//! A sequence has *lost writes* if its row is missing or behind a *watermark*, which is a record
-//! outside the row of how far the sequence has got.
 
 use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};

@@ -29,7 +29,7 @@ const SPREADSHEET_ERRORS: [&str; 6] = ["#ref!", "#name?", "#value!", "#div/0!", 
 const SPREADSHEET_DIGITS: usize = 15;
 const EXPORT_AGAIN: &str = "export the data again, and do not save it with a spreadsheet";
 
-/// A failed check.
+/// A failed check, which suggests that the export has changed the key.
 pub(super) struct Doubt {
     pub(super) check: Check,
     pub(super) cause: String,

@@ -1,7 +1,6 @@
 //! Chooses the key columns and the value column from the options and the first row.
 //!
-//! The first row is either a *header*, such as `tenant,last_id`, whose cells are *headings*, or an
-//! *entry*, such as `acme,41`. The *value* is the last ID that was issued for the key.
+//! The first row is either a header, such as `tenant,last_id`, or an entry, such as `acme,41`.
 
 use std::collections::HashSet;
 

@@ -1,7 +1,4 @@
 //! Converts rows to entries, and refuses those that could mean something else.
-//!
-//! An *entry* is a key and its last ID. A *doubt* is a sign that the export has changed the key. A
-//! mild doubt is only a warning.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};

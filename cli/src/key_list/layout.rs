@@ -1,9 +1,6 @@
 //! Detects the separator and the header of a list, and checks each row against them.
 //!
 //! A skipped or misread line would restart a key, so anything ambiguous is an error.
-//!
-//! An *entry* is a row with a key and its last ID, such as `acme,41`. The *header* names the
-//! columns, and any rows above it are *titles*.
 
 use lamport_seq::__private::text::table::{self, Reader, Row, SEPARATORS, TableError, excerpt};
 

@@ -1,10 +1,9 @@
 //! The CSV list of keys and their last values, which `lseq keys` writes and which `lseq import` and
 //! `lseq recover --keys` read. It is read as a stream.
 //!
-//! A *row* is a line that has been split into *cells*. An *entry* is the key and the value that a
-//! row yields: `acme,41` says that the last ID of the key `acme` was 41. Above the entries, a list
-//! may have *titles*, which are skipped, and then a *header*, whose cells are the *headings* of the
-//! columns.
+//! Each row yields one `Entry`: `acme,41` says that the last ID of the key `acme` was 41. Above the
+//! entries, a list may have title rows, which are skipped, and then a header with the column
+//! headings.
 
 mod checks;
 mod chunks;

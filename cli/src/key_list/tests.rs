@@ -28,7 +28,7 @@ fn parse(bytes: impl AsRef<[u8]>) -> Result<List, String> {
     read(bytes.as_ref(), "").map(|(list, _)| list).map_err(|problem| problem.message)
 }
 
-/// Formats a line as release 4e7dc60d did.
+/// Formats a line in the earlier format of `lseq keys`, which must still be read.
 fn released_line(key: &str, value: i64) -> String {
     if key.contains([',', '"']) {
         format!("\"{}\",{value}\n", key.replace('"', "\"\""))

@@ -2,7 +2,8 @@
 
 use lamport_seq::{Explained, IdStatus};
 
-/// A range of IDs with the same status and the same presence in the `--used` list.
+/// A range of IDs with the same status in the reservation records, such as issued or skipped, and
+/// the same presence in the `--used` list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) part: Explained,

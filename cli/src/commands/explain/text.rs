@@ -1,7 +1,4 @@
 //! Formats the `lseq explain` report as text or JSON.
-//!
-//! A *finding* is a range of IDs that share a *fate*: what the reservation records say happened to
-//! them, such as being issued or skipped.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,6 @@
 //! Shows the findings of `lseq doctor` that matter before a store is used.
 //!
-//! The advice depends on the store's protection against lost writes, its `Declaration`: `off`,
-//! skipping ahead after a crash (`Skip`), or a watermark store (`Independent`).
+//! The advice depends on the store's protection.
 
 use lamport_seq::__private::settings::Settings;
 use lamport_seq::__private::{Suggestion, admin};

@@ -1,7 +1,4 @@
 //! Describes a change of protection for `--dry-run`.
-//!
-//! The *protection*, or `Declaration`, is how clients deal with lost writes. With `Skip` they skip
-//! ahead after a crash, and with `Independent` they rely on a watermark store.
 
 use lamport_seq::__private::admin;
 use lamport_seq::__private::settings::Settings;

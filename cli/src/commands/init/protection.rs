@@ -1,8 +1,4 @@
 //! Declares how a store is protected against lost writes, and fills its watermark store.
-//!
-//! The *watermark store* (`Independent`) is a second database that records how far each sequence
-//! has got. The *former* one is the one that this command removes or replaces. To *reconcile* the
-//! store with its watermark store is to give each what only the other has.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,4 @@
 //! `lseq migrate cutover`
-//!
-//! Until this step, the source database is *fenced*: it issues IDs only up to the plan's
-//! *boundary*. Afterward it is *closed*, and issues none.
 
 use std::time::Duration;
 
@@ -76,7 +73,7 @@ impl Args {
         let report = connection.wait(cutover)?;
 
         let mut outcome = Outcome::new(context, execute);
-        // A blocker is a problem that cancels the whole step before any counter is closed.
+        // Any problem in `blockers` cancels the whole step before any counter is closed.
         let report = match report {
             Ok(report) => report,
             Err(blockers) => {

@@ -1,7 +1,4 @@
 //! `lseq migrate discover`
-//!
-//! The *source* is the database being migrated, and its *counters* generate the IDs of its *keys*,
-//! or ID columns. The plan has an *entry* for each sequence that will replace a counter.
 
 use std::io;
 use std::num::NonZeroU32;

@@ -1,7 +1,4 @@
 //! `lseq migrate seed`
-//!
-//! *Seeding* creates the plan's sequences in the store, or advances them, so that they start beyond
-//! the IDs that the source database may still issue.
 
 use lamport_seq_migrate::{Placed, Seed, Seeded, seed};
 use serde_json::json;

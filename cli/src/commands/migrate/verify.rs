@@ -1,7 +1,4 @@
 //! `lseq migrate verify`
-//!
-//! The *source* is the database being migrated. A *target table* is a CQL table that stores IDs
-//! from one of the plan's sequences.
 
 use std::sync::Arc;
 

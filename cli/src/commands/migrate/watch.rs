@@ -1,7 +1,4 @@
 //! `lseq migrate watch`
-//!
-//! *Headroom* is the number of IDs that the source database may still issue. The source is *closed*
-//! once `cutover` has stopped it from issuing any.
 
 use std::time::Duration;
 

@@ -1,8 +1,4 @@
 //! The arguments of `lseq recover`.
-//!
-//! A recovery moves rows beyond the *evidence*, such as watermarks and backups, which is *complete*
-//! if it shows every reservation. The *margin* is the number of further IDs to skip, for
-//! reservations that left no evidence.
 
 use std::path::PathBuf;
 use std::time::Duration;

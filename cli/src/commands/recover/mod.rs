@@ -1,8 +1,7 @@
 //! `lseq recover`
 //!
-//! *Evidence* is anything outside a sequence's row that shows which IDs were reserved, such as a
-//! watermark, a backup or the application's data. Each sequence gets a *plan*, which says whether
-//! its row must move beyond that evidence, and how far.
+//! Each sequence gets a plan, which says whether its row must move beyond the evidence, and how
+//! far.
 
 mod args;
 mod columns;

@@ -1,9 +1,7 @@
 //! Formats a recovery plan as text or JSON.
 //!
-//! A plan concerns one sequence. Its *evidence* is what each *source*, such as a watermark
-//! directory or a backup, shows to be reserved. Its *target* is the state that the row will get,
-//! including a *margin* of skipped IDs. A *concern* is either a warning or a *blocker*, which
-//! prevents the recovery. To *publish* is to copy this host's evidence to the store.
+//! A plan covers one sequence. It has what each source of evidence shows to be reserved, the state
+//! that the row will get, and any concerns. A concern either is a warning or prevents the recovery.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::recovery::{Concern, Plan};
@@ -16,7 +14,7 @@ use crate::report::on_the_same_store;
 use crate::{definition, key_report};
 
 /// Formats the plan of one sequence: its verdict, the evidence from the `sources` that were read,
-/// and any warnings and blockers with their remedies.
+/// and any concerns with their remedies.
 pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String {
     let name = visible_name(plan.evidence.name.as_str());
     let mut lines = vec![format!("{name}: {}", verdict(plan, is_executed))];
@@ -32,8 +30,8 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
     lines.join("\n")
 }
 
-/// Describes the warnings that are shown, and all blockers. `add` receives the label and the text
-/// of each line.
+/// Describes the warnings that are shown, and all concerns that prevent the recovery. `add`
+/// receives the label and the text of each line.
 pub(super) fn describe_concerns(
     plan: &Plan,
     is_shown: impl Fn(&Concern) -> bool,

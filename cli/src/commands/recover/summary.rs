@@ -1,8 +1,5 @@
-//! The conclusion of `lseq recover`: the question about the evidence, and what to do next.
-//!
-//! The *evidence* is what watermarks, backups and other sources show to be reserved. The question
-//! is whether it is *complete*, which means that it shows every reservation. The *margin* is the
-//! number of IDs that a recovery skips to cover those that it does not show.
+//! The conclusion of `lseq recover`: the question whether the evidence is complete, and what to do
+//! next.
 
 use std::time::Duration;
 
@@ -236,8 +233,6 @@ impl Run<'_> {
     }
 
     /// Says what the plan assumes about the evidence, and what to do next.
-    ///
-    /// A recovery is *in doubt* if it moves sequences by a margin because evidence may be missing.
     fn advise(&self) {
         let Self { args, recovery, .. } = self;
         if recovery.is_in_doubt() && !args.incomplete {
