@@ -46,7 +46,7 @@ impl Unreadable {
     }
 }
 
-/// Everything read from one store.
+/// Everything read from one store before the checks run. A failed read leaves an `Unreadable`.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
     /// The local Unix time, in microseconds.
@@ -160,7 +160,7 @@ pub(crate) struct Loss {
 #[derive(Clone, Debug)]
 pub(crate) struct KeyLoss {
     pub(crate) name: SequenceName,
-    /// Whether the parent row is marked, which stops all clients.
+    /// Whether the parent row is flagged as stopped, which stops all clients.
     pub(crate) is_stopped: bool,
     /// The comparison of the keys with their watermarks. Empty if it failed.
     pub(crate) keys: KeyReport,

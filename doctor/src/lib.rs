@@ -4,7 +4,8 @@
 //!
 //! IDs are unique only as long as no replica loses an acknowledged write. [`examine()`] looks for
 //! that risk in the node settings, the keyspace and the data on each replica. `lseq doctor` prints
-//! the findings, and `docs/reference/doctor.md` explains them.
+//! the findings, and `docs/reference/doctor.md` explains them. `docs/glossary.md` and
+//! `docs/design.md` define the terms.
 //!
 //! All checks are read-only and independent. A check that cannot read its input never passes. It is
 //! reported as [`Level::Unseen`], except that an unread commit log mode or Paxos variant counts as

@@ -19,7 +19,8 @@
 //! ```
 //!
 //! Internally, `redis`, `postgres` and `http` decode requests and encode responses, `ids`
-//! allocates, and `net` manages connections.
+//! allocates, and `net` manages connections. `docs/glossary.md` and `docs/design.md` define the
+//! terms.
 
 mod background;
 mod config;

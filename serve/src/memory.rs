@@ -14,7 +14,7 @@ pub(crate) const ALLOWANCE: usize = 8 * 1024;
 #[error("the server's client memory limit is reached; retry, or raise `--client-memory`")]
 pub(crate) struct OutOfMemory;
 
-/// The number of bytes that are still available.
+/// The number of bytes that remain of the client memory limit.
 #[derive(Clone, Debug)]
 pub(crate) struct Budget(Arc<AtomicUsize>);
 

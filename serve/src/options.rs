@@ -67,8 +67,8 @@ pub struct TlsFiles {
     pub key: PathBuf,
 }
 
-/// An alias for a sequence whose `nextval` allocates a block of IDs, for ORMs
-/// that assign IDs from a block locally.
+/// A block view: an alias for a sequence whose `nextval` allocates a block of IDs, for ORMs that
+/// assign IDs from a block locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
     /// The name that clients pass to `nextval`.

@@ -1,8 +1,6 @@
 //! What a crash can do to a cluster that syncs its commit log periodically, or never.
 //!
-//! That depends on the store's *declaration*, which is the protection that the operator has chosen:
-//! `off`, skipping ahead after a crash, or a watermark store. The [parent module](super) explains
-//! facts, drafts and levels.
+//! That depends on the protection that the operator has declared for the store.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::Server;

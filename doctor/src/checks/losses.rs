@@ -1,8 +1,4 @@
 //! Checks rows against other evidence of issued IDs: watermarks, records and application data.
-//!
-//! A *watermark* records outside a row how far its sequence has got, so a row that is behind it has
-//! *lost writes*. A *creation record* shows that a sequence existed, even if its row is gone. The
-//! [parent module](super) explains facts, drafts and levels.
 
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::__private::{AFTER_ONLY_A_CRASH, Suggestion};

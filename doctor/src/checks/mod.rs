@@ -1,13 +1,10 @@
 //! The checks: pure functions from [`Facts`] to findings.
 //!
-//! - The *facts* are everything that was read from the store beforehand. A fact that could not be
-//!   read is an `Unreadable`, which holds the reason.
-//! - A check returns *drafts*: findings that consist of a problem and a fix, and later get the
-//!   check's ID and level. An empty list means that the check has passed.
-//! - A draft can lower its level to *advice*, or be *unseen*, which means that the problem could be
-//!   neither confirmed nor ruled out.
-//! - `?` ends a check early. For example, `applicable(facts.cluster.as_ref())?` skips it for a
-//!   SQLite store, and `facts.rows.as_ref()?` reports it as unseen if the rows are unreadable.
+//! A check returns a `Draft` for each problem, which later gets the check's ID and level. A draft
+//! can instead have the level `Advice` or `Unseen`. An empty list means that the check has passed.
+//!
+//! `?` ends a check early. For example, `applicable(facts.cluster.as_ref())?` skips it for a SQLite
+//! store, and `facts.rows.as_ref()?` reports it as unseen if the rows are unreadable.
 
 mod columns;
 mod commit_log;

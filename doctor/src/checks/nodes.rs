@@ -1,7 +1,6 @@
 //! Node availability, clock and version checks.
 //!
-//! A clock's *skew* is its distance from the median of all nodes. The [parent module](super)
-//! explains facts, drafts and levels.
+//! Each node's clock is compared with the median of all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

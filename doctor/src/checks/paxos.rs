@@ -1,8 +1,7 @@
 //! Compares each row with its Paxos state, which reveals writes that bypassed a transaction.
 //!
-//! A replica's *Paxos state* shows when it last committed a transaction on a row. A *plain write*
-//! has no condition, and leaves no such trace. The [parent module](super) explains facts, drafts
-//! and levels.
+//! A replica's Paxos state shows when it last committed a transaction on a row. An unconditional
+//! write leaves no such trace.
 
 use std::collections::BTreeMap;
 

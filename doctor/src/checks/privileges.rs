@@ -1,7 +1,7 @@
 //! Privilege and authentication checks.
 //!
 //! Clients reserve IDs in the `counters` table, and use the `watermarks` table to notice lost
-//! writes. The [parent module](super) explains facts, drafts and levels.
+//! writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,6 @@
 //! Checks that the keyspace had a recent full repair.
 //!
-//! A *full repair* is the cluster's own `nodetool repair`, which gives each replica the writes that
-//! it has missed. The [parent module](super) explains facts, drafts and levels.
+//! Without one, a replica may keep lacking the writes that it has missed.
 
 use std::time::Duration;
 

@@ -1,8 +1,4 @@
 //! Replica comparison, which detects missed repairs, lost disks and restored nodes.
-//!
-//! A *snapshot* holds each replica's copy of the rows, by sequence and then by node, with `None`
-//! for a missing row. The `last` is taken after the `first`, once writes in flight have had time to
-//! arrive. The [parent module](super) explains facts, drafts and levels.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

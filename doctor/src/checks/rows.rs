@@ -1,7 +1,6 @@
 //! Checks sequence rows against their creation records and the clock.
 //!
-//! A *creation record* is kept outside the row, and shows that the sequence was created. Names that
-//! end in `_us` are in microseconds. The [parent module](super) explains facts, drafts and levels.
+//! Names that end in `_us` are in microseconds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Checks of node settings.
 //!
 //! A check that uses `by_node` has two parts: `detect` returns the fault of one node, if any, and a
-//! second closure describes each group of nodes with the same fault. The [parent module](super)
-//! explains facts, drafts and levels.
+//! second closure describes each group of nodes with the same fault.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Checks that the watermark directories have room to grow.
 //!
-//! Clients record there how far each sequence has got. If a directory is *required*, a client that
-//! cannot write it fails to allocate. The [parent module](super) explains facts, drafts and levels.
+//! A client that cannot write a required directory fails to allocate.
 
 use lamport_seq::__private::Space;
 

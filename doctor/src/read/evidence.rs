@@ -1,8 +1,4 @@
 //! Compares rows and keys with their durable watermarks and reservation records.
-//!
-//! Both are *evidence*: they show, outside a sequence's row, which IDs were reserved. A *location*
-//! keeps watermarks, and is the store's own table, a directory or a watermark store. A store
-//! *instance* is one set of its tables, so a restore into new tables creates another.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,4 @@
 //! The HTTP API: IDs, probes, metrics and the status page.
-//!
-//! A *session* is the state of one connection. The *stage* is how far the server has got from
-//! startup to shutdown, and the *budget* is what remains of the client memory limit.
 
 mod auth;
 mod creation;

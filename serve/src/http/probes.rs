@@ -1,7 +1,4 @@
 //! Liveness and readiness probes.
-//!
-//! A sequence has *stopped* if the server refuses to issue its IDs, because they could be
-//! duplicates.
 
 use hyper::StatusCode;
 use lamport_seq::State;

@@ -37,7 +37,7 @@ impl Generator {
         }
     }
 
-    /// Returns the last issued ID, or the high-water mark if this server has issued none.
+    /// Returns the last issued ID, or the row's value at opening if this server has issued none.
     pub(crate) fn position(&self) -> i64 {
         match self {
             Self::Ordinary(sequence) => sequence.timestamp().value,

@@ -1,8 +1,6 @@
 //! Per-key sequences, and the resolution of combined names such as `tickets:acme`.
 //!
-//! A per-key sequence, here `tickets`, has a separate counter for each *key*, here `acme`, and is
-//! the *parent* of those keys. Any other sequence is *ordinary*, and may have a colon in its name
-//! too.
+//! The name of an ordinary sequence may contain a colon too.
 
 use std::sync::PoisonError;
 

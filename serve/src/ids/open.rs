@@ -1,7 +1,7 @@
 //! Opens each sequence once.
 //!
-//! The client keeps an open sequence working after a recovery. A sequence is *refused* if opening
-//! it found a stop. It then has no generator, so the server tries again.
+//! The client keeps an open sequence working after a recovery. A sequence that had stopped when the
+//! server tried to open it has no generator, so the server tries again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -121,13 +121,13 @@ impl Ids {
         }
     }
 
-    /// Returns the refused sequences, each of which has stopped or is recovering.
+    /// Returns the sequences that could not be opened because they have stopped or are recovering.
     pub(crate) fn refused(&self) -> BTreeMap<SequenceName, State> {
         lock(&self.refused).clone()
     }
 
-    /// Keeps trying to open the refused sequences, so that their status and metrics recover without
-    /// a request. Runs until the future is dropped.
+    /// Keeps trying to open the sequences in `refused`, so that their status and metrics recover
+    /// without a request. Runs until the future is dropped.
     pub(crate) async fn retry_refused(self: Arc<Self>) {
         loop {
             sleep(Follower::INTERVAL).await;
@@ -135,7 +135,7 @@ impl Ids {
         }
     }
 
-    /// Updates the refused sequences with the result of opening one.
+    /// Updates `refused` with the result of opening a sequence.
     fn update_refused(&self, name: &SequenceName, error: Option<&Error>) {
         let mut refused = lock(&self.refused);
         match error {

@@ -51,8 +51,7 @@ impl Compared {
 
 impl Ids {
     /// Advances `key` past the counters that exist under its other spellings, such as a UUID in
-    /// uppercase. Earlier releases did not standardize keys, so the numbering would otherwise
-    /// restart.
+    /// uppercase.
     ///
     /// `sent` is the request's own spelling, if it is not the standard one. `common` lists the
     /// spellings that applications often use. Those are read only if the key is still unused, or if

@@ -155,8 +155,9 @@ impl Listener {
     }
 }
 
-/// The connections over the limit, oldest first. Evicting the oldest keeps silent clients from
-/// using up the file descriptors or locking out probes.
+/// The connections over the limit, oldest first. Each gets one response and is then closed.
+/// Evicting the oldest keeps silent clients from using up the file descriptors or locking out
+/// probes.
 #[derive(Default)]
 struct Overflow(VecDeque<(Instant, JoinHandle<()>)>);
 

@@ -27,7 +27,7 @@ pub(super) struct Slots {
     overdue: Mutex<VecDeque<oneshot::Sender<Handover>>>,
 }
 
-/// The right to keep one connection open.
+/// The right to keep one connection open within the connection limit.
 pub(super) struct Slot {
     slots: Arc<Slots>,
     _permit: OwnedSemaphorePermit,

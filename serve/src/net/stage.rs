@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use tokio::sync::watch;
 
-/// A lifecycle stage. Stages only advance.
+/// How far the server has got from startup to shutdown. Stages only advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
     /// The server is checking its store or opening its sequences.

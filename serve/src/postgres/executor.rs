@@ -1,8 +1,6 @@
 //! The execution of queries that are not pipelined.
 //!
-//! The session waits for such a query before it handles the next message. A *block view* is an
-//! alias for a sequence whose `nextval` allocates a whole block of IDs, for ORMs that assign them
-//! locally.
+//! The session waits for such a query before it handles the next message.
 
 use std::sync::Arc;
 

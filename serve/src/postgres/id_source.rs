@@ -1,8 +1,4 @@
 //! Resolves the argument of `nextval` to a sequence, a key or a block view.
-//!
-//! A *key* is one counter of a per-key sequence, as in `tickets:acme`. A *block view* is an alias
-//! for a sequence whose `nextval` allocates a whole block of IDs, for ORMs that assign them
-//! locally.
 
 use lamport_seq::__private::boxed;
 use lamport_seq::{IdRange, Sequence};
@@ -65,8 +61,8 @@ impl IdSource {
 
     /// Opens a target that has a typed part, such as a UUID, which has several possible spellings.
     ///
-    /// Earlier releases kept a counter for each spelling. A key is therefore advanced past the
-    /// counters of its other spellings, so that it does not repeat their IDs.
+    /// A key is advanced past the counters of its other spellings, so that it does not repeat their
+    /// IDs.
     async fn open_typed(
         ids: &Ids,
         target: &Target,
@@ -127,7 +123,7 @@ impl IdSource {
         self.sequence.is_key()
     }
 
-    /// Returns the last issued ID, or the high-water mark if this server has issued none.
+    /// Returns the last issued ID, or the row's value at opening if this server has issued none.
     pub(crate) fn position(&self) -> i64 {
         self.sequence.timestamp().value
     }

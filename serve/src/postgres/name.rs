@@ -1,8 +1,5 @@
 //! The arguments of `nextval`. Sequence names follow PostgreSQL's identifier rules, and keys are
 //! the text of their arguments.
-//!
-//! A typed value can have several *spellings*, such as a UUID in uppercase and in lowercase.
-//! Earlier releases kept a separate counter for each.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,5 @@
-//! Statements that wait for the store while later ones are read.
+//! Pipelined statements, each of which waits for the store in its own task while later ones are
+//! read.
 //!
 //! After an error, the server must skip the messages up to the next Sync, and reject the rest of a
 //! transaction block. A statement is therefore pipelined only if its failure affects no other: it

@@ -1,7 +1,4 @@
 //! The message loop of an authenticated session, and the simple query protocol.
-//!
-//! A *pipelined* statement waits for the store in its own task while the session reads on. To
-//! *drain* is to wait for the responses of all such statements.
 
 use std::io;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The spellings that earlier releases may have stored for a key that has typed parts.
+//! The spellings that earlier releases may have stored for a key that has typed parts, such as a
+//! UUID in uppercase and in lowercase. Those releases kept a separate counter for each.
 
 use super::datum::{Datum, Kind};
 
