@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::settings::{Config, Password, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
@@ -187,11 +186,6 @@ impl Args {
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
             "no_tls" => self.no_tls = boolean()?,
-            // Debian keeps a configuration file that was edited, so this key needs its upgrade step.
-            "auto_recover" => {
-                let init = Suggestion::Init;
-                return Err(format!("no longer an option; remove it, and run {init}").into());
-            }
             "only" => self.only.push(value.parse()?),
             "view" => self.view.push(view(value)?),
             "create" => self.create.push(value.parse()?),

@@ -152,27 +152,6 @@ fn serve_table_accepts_the_command_line_options() {
     }
 }
 
-/// An upgrade of the package keeps a configuration file that was edited.
-#[test]
-fn auto_recover_is_refused_with_its_upgrade_step() {
-    let env = TestEnv::with_sequence(&["orders"]);
-    let start = |table: &str| {
-        env.write("lseq.toml", &format!("[serve]\n{table}"));
-        env.run(&["serve", "--config=lseq.toml"])
-    };
-    let refusal = start("auto_recover = true");
-    assert_snapshot!(refusal, @"
-    --- exit 2
-    error: lseq.toml, line 2: `auto_recover`: no longer an option; remove it, and run `lseq init`
-
-    hint: [serve] accepts the options of `lseq serve --help`, with _ for -
-    ");
-    assert_eq!(start("auto_recover = false"), refusal);
-
-    // The upgrade guide runs this command before it removes the key.
-    env.ok(&["init", "--config=lseq.toml"]);
-}
-
 #[test]
 fn oversized_certificates_and_keys_are_refused() {
     let env = TestEnv::embedded();
