@@ -39,6 +39,16 @@ impl InputKind {
         }
     }
 
+    fn template(self) -> [&'static str; 2] {
+        match self {
+            Self::Backup => ["--from", "FILE"],
+            Self::LastId => ["--above", "ID"],
+            Self::Column => ["--column", "COLUMN"],
+            Self::KeyList => ["--keys", "FILE"],
+            Self::Margin => ["--margin", "IDS"],
+        }
+    }
+
     fn of_source(source: &Source) -> Option<Self> {
         match source {
             Source::Saved(_) => Some(Self::Backup),
@@ -71,10 +81,20 @@ impl InputKind {
 }
 
 impl<I: Input> RecoveryRun<I> {
-    /// Returns the options with which earlier runs have supplied input for unfinished sequences.
-    pub fn earlier_options(&self) -> Vec<&'static str> {
-        let kinds: InputKinds = self.facts.earlier_inputs.values().flatten().copied().collect();
-        kinds.into_iter().map(InputKind::options).collect()
+    /// Returns an option and a placeholder for each kind of input that an earlier run had for an
+    /// unfinished sequence, and that this one has not supplied.
+    pub fn missing_options(&self) -> Vec<[&'static str; 2]> {
+        let mut earlier = self.facts.earlier_inputs.clone();
+        earlier.retain(|name, _| self.names.is_empty() || self.names.contains(name));
+        for plan in self.plans().flat_map(|(_, plan)| plan) {
+            if let Some(kinds) = earlier.get_mut(&plan.evidence.name) {
+                let own = InputKind::of_plan(plan);
+                // A key list replaces any other input.
+                kinds.retain(|kind| !own.contains(kind) && !plan.evidence.has_key_list);
+            }
+        }
+        let kinds: InputKinds = earlier.into_values().flatten().collect();
+        kinds.into_iter().map(InputKind::template).collect()
     }
 
     /// Adds this run's inputs to those in the journal, for each sequence that awaits a recovery.

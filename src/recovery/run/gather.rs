@@ -121,13 +121,13 @@ impl<I: Input> RecoveryRun<I> {
         let recovery = self.list_entries(Kind::Recovery).await?.into_values().next();
         (self.facts.margins.entries, self.facts.margins.recovery) = (entries, recovery);
         if matches!(job, Job::Recover | Job::Revive) {
-            let chosen = self.facts.margins.choose(*answers);
-            chosen.map_err(|error| self.catalog.store.refused(error))?;
-
             let inputs = self.list_entries(Kind::Inputs).await?;
             for (name, entry) in inputs.into_iter().filter(|(_, entry)| entry.is_open) {
                 self.facts.earlier_inputs.insert(name, InputKind::decode(entry.tag));
             }
+
+            let chosen = self.facts.margins.choose(*answers);
+            chosen.map_err(|error| self.catalog.store.refused(error))?;
         }
 
         let lost = self.catalog.with_journal(|journal: Journal<'_>| async move {

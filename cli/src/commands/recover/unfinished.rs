@@ -28,7 +28,9 @@ impl Run<'_> {
 
     /// Returns the command for each answer to whether the store has been restored.
     pub(super) fn choices(&self) -> String {
-        let arguments = &repeated_arguments();
+        let given = repeated_arguments();
+        let missing = self.missing_arguments(&given);
+        let arguments = &[missing.clone(), given].concat();
 
         // A new recovery needs a margin, so it cannot keep the options that rule one out.
         let no_margin: &[&str] = if self.args.margin == Some(0) { &["--margin"] } else { &[] };
@@ -45,7 +47,8 @@ impl Run<'_> {
         if lost.is_none() {
             start_over = format!(
                 "{start_over}. N is {least} plus the number of recoveries that have begun after \
-                 that one. If any of these had a larger --margin or --key-margin, pass that too"
+                 that one. If any of these had a larger --margin or --key-margin, or more evidence, \
+                 pass that too"
             );
         }
 
@@ -60,17 +63,26 @@ impl Run<'_> {
                  has not, leave out --continue if you need a further recovery"
             ),
         };
-        // The journal has only the kinds of an earlier run's input, so no command can include it.
-        let earlier = self.recovery.earlier_options();
-        if self.recovery.needs_choice() && !earlier.is_empty() {
-            let options = earlier.join(", ");
-            choices =
-                format!("{choices}. Also pass these options of that recovery again: {options}");
+        if !missing.is_empty() {
+            let options = missing.join(" ");
+            choices = format!(
+                "{choices}. For {options}, pass what the earlier run had, which the store does not keep"
+            );
         }
         if !self.args.execute {
             choices.push_str(". Add --execute to apply a plan");
         }
         choices
+    }
+
+    /// Returns placeholders for the input of an earlier run that is not among the `given` arguments.
+    /// A further restore would erase the record of that input, so a command without it could
+    /// succeed and repeat IDs.
+    fn missing_arguments(&self, given: &[String]) -> Vec<String> {
+        let is_given = |option| given.iter().any(|word| word.split('=').next() == Some(option));
+        let mut missing = self.recovery.missing_options();
+        missing.retain(|[option, _]| !is_given(*option) && !self.args.ignore_unreadable);
+        missing.into_iter().flatten().map(str::to_owned).collect()
     }
 }
 

@@ -108,6 +108,19 @@ fn unfinished_with_backup() -> TestEnv {
 const MARGINS: &str = "recover --margin 100 --key-margin 5 --without-keys --incomplete --execute";
 
 #[test]
+fn printed_command_cannot_omit_the_backup_although_a_further_restore_erases_its_record() {
+    let env = unfinished_with_backup();
+    let message = env.run(&words(&continuing(&env, MARGINS)));
+    let options = message.split_once("recover --start-over").unwrap().1.split('`').next();
+    let command = format!("recover --start-over{}", options.unwrap());
+    std::fs::copy(env.path("snapshot.db"), env.path("ids.db")).unwrap();
+
+    assert!(!env.output(&words(&command)).status.success(), "{command}");
+    env.ok(&words(&command.replace("FILE", "ids.jsonl")));
+    assert!(next(&env, "small") > 200);
+}
+
+#[test]
 fn later_run_needs_the_backup_of_an_earlier_one() {
     for (choice, expected) in [(None, (301, 36)), (Some("--start-over"), (401, 41))] {
         let env = unfinished_with_backup();
@@ -130,7 +143,7 @@ fn later_run_needs_the_margin_and_the_last_id_of_an_earlier_one() {
     let above = "--above 9000000000000000000";
     let run = "recover orders --incomplete --execute";
     env.fails(1, "pass --yes", &words(&format!("{run} {margin} {above}")));
-    env.fails(1, "of that recovery again: --above or --migration, --margin", &["recover"]);
+    env.fails(1, "--lost-recoveries N --above ID --margin IDS`", &["recover"]);
 
     let run = continuing(&env, run);
     env.fails(1, "earlier run had --margin", &words(&format!("{run} --above 900")));
