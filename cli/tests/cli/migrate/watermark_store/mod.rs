@@ -299,13 +299,10 @@ fn sources_init_creates_a_table_that_migration_ignores() {
         let before = (source.run(&discover), source.run(&super::VERIFY));
 
         assert_contains!(env.run(&["init", "--dry-run"]), "would be created with: CREATE TABLE");
-        env.ok(&["init", "--watermark-store=sqlite:ignored.db"]);
-        source.ok(&[
-            "create",
-            "orders",
-            "--store",
-            &format!("sqlite:{}", env.path("ids.db").display()),
-        ]);
+        // The source's environment has no watermark store, so the store does not get one yet.
+        let store = format!("--store=sqlite:{}", env.path("ids.db").display());
+        source.ok(&["init", &store]);
+        source.ok(&["create", "orders", &store]);
         for command in [ALLOC, &["list"], &["status", "orders"], &["recover"]] {
             env.fails(1, "no table `lseq_watermarks`", command);
         }
