@@ -3,7 +3,7 @@
 //! A client may rely only on a reconciliation that starts at least `MIN_RESTART` after it noticed
 //! the loss (S31). One entry in the store proves that order without a shared clock. The elected
 //! client announces its reconciliation there, later marks it as running, and only then waits for
-//! that time. Whoever has read the announcement has therefore noticed its loss early enough.
+//! that time. A client that has read the announcement has therefore noticed its loss early enough.
 
 use std::time::Duration;
 
